@@ -3,12 +3,16 @@ import PackageDescription
 
 // The lists of imports below are the layer rules: ArchitectureTests fails on an import that is not listed here.
 
-/// These flags are here and not in a script, so that `swift build`, `swift test` and the scripts reuse each other's work.
-/// `DDBNODE_DEBUG_INFO=1` keeps what a debugger needs.
-let lean: [String] = Context.environment["DDBNODE_DEBUG_INFO"] == "1" ? [] : ["-Xfrontend", "-gnone", "-Xfrontend", "-disable-llvm-verify"]
+/// These flags are here and not in a script, so that `swift build`, `swift test` and the scripts reuse each other's
+/// work. `DDBNODE_DEBUG_INFO=1` keeps what a debugger needs.
+let lean: [String] =
+    Context.environment["DDBNODE_DEBUG_INFO"] == "1"
+    ? [] : ["-Xfrontend", "-gnone", "-Xfrontend", "-disable-llvm-verify"]
 
 /// One compiler process for a module takes half the time of one for every few files.
-let wholeModule: [String] = ["-whole-module-optimization", "-disable-batch-mode", "-no-emit-module-separately-wmo", "-num-threads", "2"]
+let wholeModule: [String] = [
+    "-whole-module-optimization", "-disable-batch-mode", "-no-emit-module-separately-wmo", "-num-threads", "2",
+]
 
 /// A change of one file recompiles only that file, which matters in a large module.
 let incremental: [SwiftSetting] = [
@@ -27,25 +31,33 @@ let settings: [SwiftSetting] = incremental + [.unsafeFlags(wholeModule, .when(co
 /// The simulator runs thousands of clusters in a test, which takes twenty times as long without the optimizer.
 let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
-/// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or transaction, so they go without.
+/// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or
+/// transaction, so they go without.
 let unoptimized: Set = [
-    "AdminAPI", "AdminClient", "AdminService", "ClusterConfig", "ConsistencyCheck", "DataDirectory", "JoinTokens", "Maintenance", "NodeConfig",
-    "Provisioning", "Release030Commands", "Release030Peers", "TableChecksums",
+    "AdminAPI", "AdminClient", "AdminService", "ClusterConfig", "ConsistencyCheck", "DataDirectory", "JoinTokens",
+    "Maintenance", "NodeConfig", "Provisioning", "Release030Commands", "Release030Peers", "TableChecksums",
 ]
 
-/// Release builds are optimized by the counts that `scripts/profile.sh` has recorded. A function that has changed since then goes without.
+/// Release builds are optimized by the counts that `scripts/profile.sh` has recorded. A function that has changed since
+/// then goes without.
 let profileGuided: [String] = {
     #if compiler(>=6.3)
         // The compiler's driver accepts these options, but does not pass them on.
-        guard Context.environment["DDBNODE_RECORD_PROFILE"] != "1" else { return ["-Xfrontend", "-ir-profile-generate"] }
-        return ["-Xfrontend", "-ir-profile-use=\(Context.packageDirectory)/scripts/release.profdata", "-Xllvm", "-no-pgo-warn-mismatch"]
+        guard Context.environment["DDBNODE_RECORD_PROFILE"] != "1" else {
+            return ["-Xfrontend", "-ir-profile-generate"]
+        }
+        return [
+            "-Xfrontend", "-ir-profile-use=\(Context.packageDirectory)/scripts/release.profdata", "-Xllvm",
+            "-no-pgo-warn-mismatch",
+        ]
     #else
         return []
     #endif
 }()
 
 let packages = [
-    "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections", "Logging": "swift-log",
+    "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections",
+    "Logging": "swift-log",
 ]
 
 func dependencies(_ imports: [String]) -> [Target.Dependency] {
@@ -55,27 +67,56 @@ func dependencies(_ imports: [String]) -> [Target.Dependency] {
 func name(_ path: String) -> String { String(path.reversed().prefix { $0 != "/" }.reversed()) }
 
 func module(
-    _ path: String, _ imports: [String], settings: [SwiftSetting] = settings, resources: [Resource]? = nil, plugins: [Target.PluginUsage]? = nil
+    _ path: String,
+    _ imports: [String],
+    settings: [SwiftSetting] = settings,
+    resources: [Resource]? = nil,
+    plugins: [Target.PluginUsage]? = nil
 ) -> Target {
-    let optimization: [String] = unoptimized.contains(name(path)) ? ["-Onone"] : path.hasPrefix("Sources/") ? profileGuided : []
+    let optimization: [String] =
+        unoptimized.contains(name(path)) ? ["-Onone"] : path.hasPrefix("Sources/") ? profileGuided : []
     let settings = settings + [.unsafeFlags(optimization, .when(configuration: .release))]
-    return .target(name: name(path), dependencies: dependencies(imports), path: path, resources: resources, swiftSettings: settings, plugins: plugins)
+    return .target(
+        name: name(path),
+        dependencies: dependencies(imports),
+        path: path,
+        resources: resources,
+        swiftSettings: settings,
+        plugins: plugins
+    )
 }
 
 /// A pure module does no I/O and reads no clock. It imports only other pure modules.
-func pure(_ path: String, _ imports: [String], settings: [SwiftSetting] = settings) -> Target { module(path, imports, settings: settings) }
+func pure(_ path: String, _ imports: [String], settings: [SwiftSetting] = settings) -> Target {
+    module(path, imports, settings: settings)
+}
 
 func program(_ path: String, _ imports: [String], named: String? = nil) -> Target {
-    .executableTarget(name: named ?? name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+    .executableTarget(
+        name: named ?? name(path),
+        dependencies: dependencies(imports),
+        path: path,
+        swiftSettings: settings
+    )
 }
 
 func tests(
-    _ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = [], named: String? = nil,
+    _ path: String,
+    _ imports: [String],
+    exclude: [String] = [],
+    resources: [Resource]? = nil,
+    runs: [String] = [],
+    named: String? = nil,
     settings: [SwiftSetting] = settings
 ) -> Target {
     .testTarget(
-        name: named ?? name(path), dependencies: dependencies(imports + runs), path: path, exclude: exclude, resources: resources,
-        swiftSettings: settings)
+        name: named ?? name(path),
+        dependencies: dependencies(imports + runs),
+        path: path,
+        exclude: exclude,
+        resources: resources,
+        swiftSettings: settings
+    )
 }
 
 func library(_ path: String, pkgConfig: String?, apt: String) -> Target {
@@ -86,120 +127,160 @@ let product: [Target] = [
     program(
         "Sources/ddbnode",
         [
-            "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem", "ClusterConfig", "ClusterModel", "Console",
-            "EventLoop", "Import", "JSONCoding", "JoinTokens", "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime",
-            "Provisioning", "Restore", "SystemIO", "TLS", "Telemetry",
-        ]),
+            "AdminAPI", "AdminClient", "ArgumentParser", "BackupRepository", "BlockingClient", "CSystem",
+            "ClusterConfig", "ClusterModel", "Console", "EventLoop", "Import", "JSONCoding", "JoinTokens",
+            "LocalDatabase", "Maintenance", "NodeConfig", "NodeLogging", "NodeRuntime", "Provisioning", "Restore",
+            "SystemIO", "TLS", "Telemetry",
+        ]
+    ),
 
     module(
         "Sources/Node/NodeRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterConfig", "ClusterModel", "Consensus",
-            "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens",
-            "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog",
-            "SessionMachine", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TLS", "TableChecksums", "Telemetry",
-            "TextFrontEnd", "TextProtocol",
-        ], plugins: ["BuildCommit"]),
+            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterConfig",
+            "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "GatewayMachine",
+            "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer",
+            "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog",
+            "SessionMachine", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TLS",
+            "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
+        ],
+        plugins: ["BuildCommit"]
+    ),
     module(
         "Sources/Node/NodeCore",
         [
-            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBConnector",
-            "NodeConfig", "NodeLogging", "Release030Commands", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
-        ]),
+            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding",
+            "LocalDatabase", "MariaDBConnector", "NodeConfig", "NodeLogging", "Release030Commands", "Replication",
+            "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
+        ]
+    ),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
 
     pure("Sources/Control/AdminAPI", ["ClusterModel", "JSONCoding", "Telemetry"]),
-    module("Sources/Control/AdminService", ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]),
+    module(
+        "Sources/Control/AdminService",
+        ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]
+    ),
     module(
         "Sources/Control/AdminClient",
         [
-            "AdminAPI", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig", "NodeLogging", "Release030Commands",
-            "SystemIO", "Telemetry",
-        ]),
+            "AdminAPI", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig", "NodeLogging",
+            "Release030Commands", "SystemIO", "Telemetry",
+        ]
+    ),
     pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "JSONCoding", "Telemetry"]),
     module("Sources/Control/JoinTokens", ["AdminAPI", "ClusterModel", "DataDirectory", "Digests"]),
     module(
         "Sources/Control/Provisioning",
         [
-            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel", "Consensus", "Console", "DataDirectory",
-            "Digests", "EventLoop", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer",
-            "NodeConfig", "NodeLogging", "Release030Commands", "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
-        ]),
-    module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]),
+            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel",
+            "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "JoinTokens",
+            "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
+            "Release030Commands", "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
+        ]
+    ),
+    module(
+        "Sources/Control/Console",
+        ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]
+    ),
     module(
         "Sources/Control/HTTPFrontEnd",
         [
-            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "JSONCoding", "Monitoring", "NodeConfig",
-            "NodeCore", "NodeLogging", "SessionRuntime", "SystemIO", "TLS", "Telemetry",
-        ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js"), .embedInCode("Dashboard/activity.js")]),
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "JSONCoding",
+            "Monitoring", "NodeConfig", "NodeCore", "NodeLogging", "SessionRuntime", "SystemIO", "TLS", "Telemetry",
+        ],
+        resources: [
+            .embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js"),
+            .embedInCode("Dashboard/activity.js"),
+        ]
+    ),
     module(
         "Sources/Control/Monitoring",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "SystemIO", "Telemetry",
-        ]),
+            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase",
+            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
+            "SessionRuntime", "SystemIO", "Telemetry",
+        ]
+    ),
     module(
         "Sources/Control/ConsistencyCheck",
         [
-            "AdminAPI", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector",
-            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO",
-            "TableChecksums", "Telemetry",
-        ]),
+            "AdminAPI", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO", "TableChecksums", "Telemetry",
+        ]
+    ),
     pure("Sources/Control/TableChecksums", ["ClusterModel", "SchemaCatalog"]),
     pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "JSONCoding"]),
 
     module(
         "Sources/Sessions/MySQLFrontEnd",
         [
-            "Authentication", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore",
-            "NodeLogging", "SessionMachine", "SessionRuntime", "StatementGate", "SystemIO", "TLS", "TextProtocol",
-        ]),
+            "Authentication", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MariaDBConnector",
+            "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "SessionMachine", "SessionRuntime",
+            "StatementGate", "SystemIO", "TLS", "TextProtocol",
+        ]
+    ),
     module(
         "Sources/Sessions/TextFrontEnd",
         [
-            "Authentication", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "SessionMachine", "SessionRuntime", "SystemIO", "TLS", "TextProtocol",
-        ]),
+            "Authentication", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "SessionMachine", "SessionRuntime", "SystemIO", "TLS",
+            "TextProtocol",
+        ]
+    ),
     module(
         "Sources/Sessions/SessionRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests",
-            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
-            "ReplicationLog", "SchemaCatalog", "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
-        ]),
+            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus",
+            "DequeModule", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "ReplicationLog", "SchemaCatalog", "SessionMachine",
+            "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+        ]
+    ),
     pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
     module(
         "Sources/Sessions/Authentication",
-        ["CSystem", "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "SystemIO"]),
+        [
+            "CSystem", "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig",
+            "NodeCore", "NodeLogging", "SystemIO",
+        ]
+    ),
     pure("Sources/Sessions/StatementGate", ["ClusterModel"]),
 
     module(
         "Sources/Cluster/Master",
         [
-            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
-            "ReplicationLog", "SchemaCatalog", "Slave", "Snapshots", "SystemIO", "Telemetry",
-        ]),
+            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "Slave", "Snapshots",
+            "SystemIO", "Telemetry",
+        ]
+    ),
     module(
         "Sources/Cluster/Slave",
         [
-            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
-            "SchemaCatalog", "Snapshots", "SystemIO", "Telemetry",
-        ]),
+            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "Snapshots", "SystemIO", "Telemetry",
+        ]
+    ),
     module(
         "Sources/Cluster/Snapshots",
         [
-            "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SystemIO", "Telemetry",
-        ]),
+            "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector",
+            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
+            "SystemIO", "Telemetry",
+        ]
+    ),
     module(
         "Sources/Cluster/PeerTransport",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "Release030Peers", "Replication", "SystemIO", "TLS", "Telemetry",
-        ]),
+            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "Release030Peers", "Replication", "SystemIO", "TLS", "Telemetry",
+        ]
+    ),
     pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"]),
     pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
     pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
@@ -208,53 +289,73 @@ let product: [Target] = [
     module(
         "Sources/Storage/ReplicationLog",
         [
-            "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SchemaCatalog", "SystemIO",
-        ]),
+            "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication",
+            "SchemaCatalog", "SystemIO",
+        ]
+    ),
     module(
-        "Sources/Storage/ClusterConfig", ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]),
-    module("Sources/Storage/DataDirectory", ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]),
+        "Sources/Storage/ClusterConfig",
+        ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]
+    ),
+    module(
+        "Sources/Storage/DataDirectory",
+        ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]
+    ),
 
     module(
         "Sources/MariaDB/LocalDatabase",
         [
-            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer",
-            "NodeConfig", "NodeLogging", "SchemaCatalog", "StatementGate", "SystemIO", "TLS",
-        ]),
+            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging", "SchemaCatalog", "StatementGate",
+            "SystemIO", "TLS",
+        ]
+    ),
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests", "ImportMachine", "JSONCoding",
-            "LocalDatabase", "NodeConfig", "Release030Commands", "SchemaCatalog", "StatementGate", "SystemIO",
-        ]),
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests",
+            "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "Release030Commands", "SchemaCatalog",
+            "StatementGate", "SystemIO",
+        ]
+    ),
     pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module(
         "Sources/MariaDB/BlockingClient",
         [
-            "AdminAPI", "BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog", "StatementGate", "TableChecksums",
-        ]),
+            "AdminAPI", "BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog",
+            "StatementGate", "TableChecksums",
+        ]
+    ),
     module(
         "Sources/MariaDB/Restore",
         [
-            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "JSONCoding", "LocalDatabase",
-            "MariaDBServer", "NodeConfig", "Release030Commands", "SchemaCatalog", "StatementGate", "SystemIO",
-        ]),
+            "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests",
+            "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig", "Release030Commands", "SchemaCatalog",
+            "StatementGate", "SystemIO",
+        ]
+    ),
     module(
         "Sources/Storage/BackupRepository",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding", "NodeConfig", "NodeLogging",
-            "StatementGate", "SystemIO",
-        ]),
+            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding",
+            "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
+        ]
+    ),
     module(
         "Sources/Cluster/Backup",
         [
-            "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory",
-            "Digests", "EventLoop",
-            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "ReplicationLog", "Restore", "Snapshots",
-            "SystemIO", "Telemetry",
-        ]),
-    module("Sources/MariaDB/MariaDBConnector", ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]),
+            "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel",
+            "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "ReplicationLog", "Restore", "Snapshots", "SystemIO", "Telemetry",
+        ]
+    ),
+    module(
+        "Sources/MariaDB/MariaDBConnector",
+        ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]
+    ),
     module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "SystemIO"]),
 
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
@@ -263,11 +364,19 @@ let product: [Target] = [
     pure("Sources/Release030/Release030Commands", ["AdminAPI", "ClusterModel"]),
     pure(
         "Sources/Release030/Release030Peers",
-        ["AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "PeerProtocol", "Release030Commands", "TableChecksums", "Telemetry"]),
+        [
+            "AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "PeerProtocol", "Release030Commands",
+            "TableChecksums", "Telemetry",
+        ]
+    ),
     pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
     pure(
         "Sources/Protocols/PeerProtocol",
-        ["AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate", "TableChecksums", "Telemetry"]),
+        [
+            "AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate",
+            "TableChecksums", "Telemetry",
+        ]
+    ),
     pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel", "JSONCoding", "Release030Commands"]),
 
     pure("Sources/Model/ClusterModel", [], settings: simulated),
@@ -275,7 +384,10 @@ let product: [Target] = [
     module("Sources/Platform/Digests", ["COpenSSL", "CXXHash", "CZlib"]),
     module("Sources/Platform/EventLoop", ["CSystem", "HeapModule", "SystemIO"]),
     module("Sources/Platform/NodeConfig", ["ClusterModel", "JSONCoding", "SystemIO"]),
-    module("Sources/Platform/NodeLogging", ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "Logging", "SystemIO", "TextProtocol"]),
+    module(
+        "Sources/Platform/NodeLogging",
+        ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "Logging", "SystemIO", "TextProtocol"]
+    ),
     module("Sources/Platform/SystemIO", ["CSystem"]),
     module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
@@ -291,20 +403,32 @@ let product: [Target] = [
 
 /// The scripts run these programs. They are not shipped.
 let tools: [Target] = [
-    program("Tests/Benchmarks/LoadGenerator", ["ArgumentParser", "CMariaDB", "CSystem", "EventLoop", "LoadGeneratorCore", "TLS"], named: "loadgen"),
+    program(
+        "Tests/Benchmarks/LoadGenerator",
+        ["ArgumentParser", "CMariaDB", "CSystem", "EventLoop", "LoadGeneratorCore", "TLS"],
+        named: "loadgen"
+    ),
     module("Tests/Benchmarks/LoadGeneratorCore", []),
     program("Tests/Simulator/Simulate", ["Simulation"], named: "simulate"),
     pure("Tests/Simulator/Simulation", ["ClusterModel", "Consensus"], settings: simulated),
-    program("Tests/Faults/Campaign", ["ArgumentParser", "CampaignCore", "ClusterHarness", "ClusterModel"], named: "campaign"),
+    program(
+        "Tests/Faults/Campaign",
+        ["ArgumentParser", "CampaignCore", "ClusterHarness", "ClusterModel"],
+        named: "campaign"
+    ),
     pure("Tests/Faults/CampaignCore", ["Consensus"]),
-    module("Tests/Support/ClusterHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
+    module(
+        "Tests/Support/ClusterHarness",
+        ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]
+    ),
     program(
         "Tests/Compatibility/ServerSuite/Suite",
         [
-            "ArgumentParser", "CMariaDB", "ClusterHarness", "ClusterModel", "LocalDatabase", "MariaDBServer", "SuiteCore",
-            "TextProtocol",
+            "ArgumentParser", "CMariaDB", "ClusterHarness", "ClusterModel", "LocalDatabase", "MariaDBServer",
+            "SuiteCore", "TextProtocol",
         ],
-        named: "suite"),
+        named: "suite"
+    ),
     pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
 ]
 
@@ -315,51 +439,76 @@ let testTargets: [Target] = [
     module(
         "Tests/Fuzz/FuzzTargets",
         [
-            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "JSONCoding", "MySQLProtocol",
-            "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "StatementGate", "TLS",
-            "Telemetry", "TextProtocol",
-        ]),
+            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol",
+            "JSONCoding", "MySQLProtocol", "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands",
+            "Release030Peers", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+        ]
+    ),
     module(
         "Tests/Support/ComponentHarness",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "NodeConfig",
-            "NodeCore", "NodeLogging", "SystemIO",
-        ]),
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector",
+            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "SystemIO",
+        ]
+    ),
     tests(
         "Tests/Cluster",
         [
             "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication",
             "TextProtocol",
         ],
-        runs: ["ddbnode"], named: "ClusterTests", settings: incremental),
+        runs: ["ddbnode"],
+        named: "ClusterTests",
+        settings: incremental
+    ),
     tests(
         "Tests/Component/Cluster/MasterTests",
         [
-            "ClusterModel", "Consensus", "EventLoop", "LocalDatabase", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport",
-            "Replication", "Snapshots", "SystemIO", "ComponentHarness", "TextProtocol",
-        ]),
+            "ClusterModel", "Consensus", "EventLoop", "LocalDatabase", "MariaDBConnector", "Master", "NodeConfig",
+            "NodeCore", "PeerTransport", "Replication", "Snapshots", "SystemIO", "ComponentHarness", "TextProtocol",
+        ]
+    ),
     tests(
         "Tests/Component/Cluster/PeerTransportTests",
-        ["ClusterModel", "Consensus", "DataDirectory", "EventLoop", "NodeConfig", "NodeCore", "PeerProtocol", "PeerTransport", "ComponentHarness"]),
+        [
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "NodeConfig", "NodeCore", "PeerProtocol",
+            "PeerTransport", "ComponentHarness",
+        ]
+    ),
     tests(
         "Tests/Component/Cluster/SlaveTests",
         [
-            "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "NodeLogging",
-            "Replication",
+            "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "Logging",
+            "MariaDBConnector", "NodeLogging", "Replication",
             "ReplicationLog", "Slave", "ComponentHarness",
-        ]),
+        ]
+    ),
     tests(
         "Tests/Component/Cluster/SnapshotsTests",
-        ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]),
+        ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]
+    ),
     tests(
         "Tests/Component/MariaDB/LocalDatabaseTests",
-        ["ClusterModel", "ComponentHarness", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "SchemaCatalog", "StatementGate"]),
+        [
+            "ClusterModel", "ComponentHarness", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer",
+            "SchemaCatalog", "StatementGate",
+        ]
+    ),
     tests(
         "Tests/Component/MariaDB/MariaDBConnectorTests",
-        ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "ComponentHarness"]),
+        [
+            "BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate",
+            "SystemIO", "ComponentHarness",
+        ]
+    ),
     tests(
-        "Tests/Component/MariaDB/MariaDBServerTests", ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]),
-    tests("Tests/Component/MariaDB/RestoreTests", ["AdminAPI", "BlockingClient", "ClusterModel", "ComponentHarness", "MariaDBConnector", "Restore"]),
+        "Tests/Component/MariaDB/MariaDBServerTests",
+        ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]
+    ),
+    tests(
+        "Tests/Component/MariaDB/RestoreTests",
+        ["AdminAPI", "BlockingClient", "ClusterModel", "ComponentHarness", "MariaDBConnector", "Restore"]
+    ),
     tests("Tests/Component/Platform/DigestsTests", ["Digests"]),
     tests("Tests/Component/Platform/EventLoopTests", ["EventLoop", "SystemIO", "ComponentHarness"]),
     tests("Tests/Component/Platform/NodeLoggingTests", ["EventLoop", "NodeLogging", "ComponentHarness"]),
@@ -367,17 +516,19 @@ let testTargets: [Target] = [
     tests(
         "Tests/Component/Sessions/SessionRuntimeTests",
         [
-            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
-            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SchemaCatalog", "SessionRuntime",
-            "StatementGate",
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop",
+            "LocalDatabase", "Logging", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "SchemaCatalog", "SessionRuntime", "StatementGate",
             "ComponentHarness", "SessionMachine", "TextFrontEnd", "TextProtocol",
-        ]),
+        ]
+    ),
     tests(
         "Tests/Component/Storage/StorageTests",
         [
-            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeCore",
-            "Replication", "ReplicationLog", "SystemIO", "ComponentHarness",
-        ]),
+            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
+            "MariaDBConnector", "NodeCore", "Replication", "ReplicationLog", "SystemIO", "ComponentHarness",
+        ]
+    ),
     tests("Tests/Unit/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
     tests("Tests/Unit/Cluster/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
     tests("Tests/Unit/Cluster/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
@@ -387,43 +538,73 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Control/MaintenanceTests", ["AdminAPI", "ClusterModel", "Maintenance", "Telemetry"]),
     tests(
         "Tests/Unit/Control/ProvisioningTests",
-        ["AdminAPI", "AdminClient", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO", "TextProtocol"]),
-    tests("Tests/Unit/Control/TableChecksumsTests", ["ClusterModel", "JSONCoding", "Release030Peers", "SchemaCatalog", "TableChecksums"]),
-    tests("Tests/Unit/Control/TelemetryTests", ["ClusterModel", "Consensus", "JSONCoding", "Release030Peers", "Telemetry"]),
+        [
+            "AdminAPI", "AdminClient", "ClusterModel", "JoinTokens", "NodeConfig", "Provisioning", "SystemIO",
+            "TextProtocol",
+        ]
+    ),
+    tests(
+        "Tests/Unit/Control/TableChecksumsTests",
+        ["ClusterModel", "JSONCoding", "Release030Peers", "SchemaCatalog", "TableChecksums"]
+    ),
+    tests(
+        "Tests/Unit/Control/TelemetryTests",
+        ["ClusterModel", "Consensus", "JSONCoding", "Release030Peers", "Telemetry"]
+    ),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
-    tests("Tests/Unit/MariaDB/ImportTests", ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]),
+    tests(
+        "Tests/Unit/MariaDB/ImportTests",
+        ["AdminAPI", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "Import"]
+    ),
     tests("Tests/Unit/MariaDB/SchemaCatalogTests", ["SchemaCatalog", "StatementGate"]),
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
-    tests("Tests/Unit/Platform/NodeConfigTests", ["ClusterConfig", "ClusterModel", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]),
+    tests(
+        "Tests/Unit/Platform/NodeConfigTests",
+        ["ClusterConfig", "ClusterModel", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]
+    ),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),
     tests("Tests/Unit/Protocols/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
     tests(
         "Tests/Unit/Protocols/PeerProtocolTests",
-        ["ClusterModel", "MySQLProtocol", "PeerProtocol", "SessionMachine", "StatementGate", "TextProtocol"]),
+        ["ClusterModel", "MySQLProtocol", "PeerProtocol", "SessionMachine", "StatementGate", "TextProtocol"]
+    ),
     tests("Tests/Unit/Protocols/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
     tests(
         "Tests/Unit/ReleasedFormatTests",
         [
-            "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "MariaDBConnector",
-            "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog", "SystemIO",
-            "TableChecksums", "Telemetry",
-        ], exclude: ["Golden"]),
-    tests("Tests/Unit/Sessions/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
-    tests("Tests/Unit/Sessions/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),
+            "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "JSONCoding", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands",
+            "Release030Peers", "Replication", "ReplicationLog", "SystemIO", "TableChecksums", "Telemetry",
+        ],
+        exclude: ["Golden"]
+    ),
+    tests(
+        "Tests/Unit/Sessions/MySQLFrontEndTests",
+        ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]
+    ),
+    tests(
+        "Tests/Unit/Sessions/SessionMachineTests",
+        ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]
+    ),
     tests("Tests/Unit/Sessions/StatementGateTests", ["ClusterModel", "StatementGate"]),
     tests(
         "Tests/Unit/Storage/BackupRepositoryTests",
-        ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig", "NodeLogging", "StatementGate"],
-        exclude: ["Golden"]),
+        [
+            "BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig",
+            "NodeLogging", "StatementGate",
+        ],
+        exclude: ["Golden"]
+    ),
     tests("Tests/Unit/Tools/CampaignTests", ["CampaignCore"]),
     tests("Tests/Unit/Tools/FuzzTargetsTests", ["FuzzTargets"]),
     tests("Tests/Unit/Tools/LoadGeneratorTests", ["LoadGeneratorCore"]),
     tests("Tests/Unit/Tools/ServerSuiteTests", ["SuiteCore", "TableChecksums"]),
 ]
 
-/// All test targets are linked into one program. `DDBNODE_TESTS` names those to keep, so that only they and their imports are built.
+/// All test targets are linked into one program. `DDBNODE_TESTS` names those to keep, so that only they and their
+/// imports are built.
 let selected: [Substring] = Context.environment["DDBNODE_TESTS"]?.split(separator: " ") ?? []
 let selectedTests: [Target] = testTargets.filter { !$0.isTest || selected.isEmpty || selected.contains($0.name[...]) }
 

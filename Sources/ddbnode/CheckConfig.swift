@@ -11,22 +11,35 @@ struct CheckConfig: ParsableCommand {
         commandName: "check-config",
         abstract: "Validate a configuration file and print the effective settings.",
         discussion: """
-            Does not start a server, but uses the installed mariadbd to parse database.options. Prints all errors to standard error and \
-            exits with code 2 if there are any. Flags apply as they do when starting a node: to check a file that has no role as a \
-            slave's, add --role slave --master host:port.
-            """)
+            Does not start a server, but uses the installed mariadbd to parse database.options. Prints all errors to \
+            standard error and exits with code 2 if there are any. Flags apply as they do when starting a node: to \
+            check a file that has no role as a slave's, add --role slave --master host:port.
+            """
+    )
 
-    @Argument(help: ArgumentHelp("The file to check (default: that of DDBNODE_CONFIG, else /etc/ddbnode/node.json).", valueName: "file"))
+    @Argument(
+        help: ArgumentHelp(
+            "The file to check (default: that of DDBNODE_CONFIG, else /etc/ddbnode/node.json).",
+            valueName: "file"
+        )
+    )
     var path: String?
 
     @OptionGroup var node: NodeFlags
 
     /// Adds the cluster's values, if the node's data directory has them and this user may read it.
     private static func withClusterValues(_ own: NodeSettings, _ source: SettingsSource) -> NodeSettings {
-        guard let directory = own.dataDirectory, let stored = try? ConfigurationFile(in: directory).read(), !stored.values.isEmpty,
-            let resolved = try? SettingsResolver(source, directory: directory).resolve(stored, node: nil, check: { _ in nil })
+        guard let directory = own.dataDirectory, let stored = try? ConfigurationFile(in: directory).read(),
+            !stored.values.isEmpty,
+            let resolved = try? SettingsResolver(source, directory: directory).resolve(
+                stored,
+                node: nil,
+                check: { _ in nil }
+            )
         else { return own }
-        for (key, reason) in resolved.refusals.sorted(by: <) { printError("warning: the node would ignore the cluster's \(key): \(reason)") }
+        for (key, reason) in resolved.refusals.sorted(by: <) {
+            printError("warning: the node would ignore the cluster's \(key): \(reason)")
+        }
         return resolved.settings
     }
 
@@ -38,11 +51,19 @@ struct CheckConfig: ParsableCommand {
             for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }
             throw ExitStatus.usageError
         }
-        switch settings.role == .gateway || settings.database.options.isEmpty ? nil : DatabaseOptionCheck(settings.database) {
+        switch settings.role == .gateway || settings.database.options.isEmpty
+            ? nil : DatabaseOptionCheck(settings.database)
+        {
         case .accepted, nil: break
         case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")
         case .rejected(let errors):
-            for error in errors { printError("\(file): database.options: \(error); `mariadbd --verbose --help` lists the options and their values") }
+            for error in errors {
+                printError(
+                    """
+                    \(file): database.options: \(error); `mariadbd --verbose --help` lists the options and their values
+                    """
+                )
+            }
             throw ExitStatus.usageError
         }
         for warning in settings.warnings { printError("warning: \(warning)") }

@@ -13,7 +13,9 @@ struct OutputOptions: ParsableArguments {
     var json: Bool = false
 
     /// Runs a subcommand, and exits with the code that it returns or with that of its failure.
-    func run(_ body: (Terminal) throws -> Int32) throws -> Never { try runReporting(to: Terminal(printsJSON: json), body) }
+    func run(_ body: (Terminal) throws -> Int32) throws -> Never {
+        try runReporting(to: Terminal(printsJSON: json), body)
+    }
 }
 
 func runReporting(to terminal: Terminal, _ body: (Terminal) throws -> Int32) throws -> Never {
@@ -28,7 +30,10 @@ func runReporting(to terminal: Terminal, _ body: (Terminal) throws -> Int32) thr
 /// The options with which a subcommand logs in to a running cluster.
 struct ClusterOptions: ParsableArguments {
     static var nodeHelp: ArgumentHelp {
-        ArgumentHelp("Any node's host:port, or its data directory (default: this machine's node, else 127.0.0.1:7001).", valueName: "node")
+        ArgumentHelp(
+            "Any node's host:port, or its data directory (default: this machine's node, else 127.0.0.1:7001).",
+            valueName: "node"
+        )
     }
 
     @OptionGroup var output: OutputOptions
@@ -36,7 +41,12 @@ struct ClusterOptions: ParsableArguments {
     @Option(help: "The MariaDB account to log in as, if the node requires authentication.")
     var user: String?
 
-    @Option(help: ArgumentHelp("A file that contains the account's password. Without it, the command asks for the password.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "A file that contains the account's password. Without it, the command asks for the password.",
+            valueName: "file"
+        )
+    )
     var passwordFile: String?
 
     @OptionGroup var encryption: TLSOptions
@@ -91,7 +101,9 @@ func password(from file: String?, for account: String) throws -> String {
 /// Parses a duration such as `90s`, `30m`, `24h` or `7d` into seconds.
 func parseSeconds(_ text: String) throws -> Int {
     let unit = text.last.flatMap { ["s": 1, "m": 60, "h": 3600, "d": 86_400][$0] }
-    guard let number = Int(unit == nil ? text : String(text.dropLast())), (1...30 * 86_400 / (unit ?? 1)).contains(number) else {
+    guard let number = Int(unit == nil ? text : String(text.dropLast())),
+        (1...30 * 86_400 / (unit ?? 1)).contains(number)
+    else {
         throw ValidationError("must be a duration from 1s to 30d, such as 90s, 30m or 24h, is \"\(text)\".")
     }
     return number * (unit ?? 1)

@@ -12,21 +12,35 @@ struct ConsoleCommand: ParsableCommand {
             Without -e, statements are read from the terminal, or from standard input if it is a pipe or a file. \
             With -e, a pipe or a file, execution stops at the first error unless --force is given. \
             Exits with code 1 if a statement failed or the node is unreachable.
-            """)
+            """
+    )
 
     @Argument(
         help: ArgumentHelp(
-            "The node's address or data directory (default: this machine's node, else 127.0.0.1:7001). A directory needs no login for the node's user or root.",
-            valueName: "host:port or directory"),
-        transform: parseEndpoint)
+            """
+            The node's address or data directory (default: this machine's node, else 127.0.0.1:7001). A directory \
+            needs no login for the node's user or root.
+            """,
+            valueName: "host:port or directory"
+        ),
+        transform: parseEndpoint
+    )
     var place: NodeEndpoint?
 
     @Option(
-        name: .customShort("e"), parsing: .unconditionalSingleValue, help: ArgumentHelp("Run this SQL and exit. Can be repeated.", valueName: "sql"))
+        name: .customShort("e"),
+        parsing: .unconditionalSingleValue,
+        help: ArgumentHelp("Run this SQL and exit. Can be repeated.", valueName: "sql")
+    )
     var statements: [String] = []
 
     @Option(
-        help: ArgumentHelp("table, tsv, json or vertical (default: table on a terminal, else tsv).", valueName: "format"), transform: readFormat)
+        help: ArgumentHelp(
+            "table, tsv, json or vertical (default: table on a terminal, else tsv).",
+            valueName: "format"
+        ),
+        transform: readFormat
+    )
     var format: OutputFormat?
 
     @Option(help: ArgumentHelp("The default database.", valueName: "name"))
@@ -41,7 +55,12 @@ struct ConsoleCommand: ParsableCommand {
     @Option(help: "The MariaDB account to log in as, if the node requires authentication.")
     var user: String?
 
-    @Option(help: ArgumentHelp("A file that contains the account's password. It must be accessible only to its owner.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "A file that contains the account's password. It must be accessible only to its owner.",
+            valueName: "file"
+        )
+    )
     var passwordFile: String?
 
     @OptionGroup var encryption: TLSOptions
@@ -53,7 +72,8 @@ struct ConsoleCommand: ParsableCommand {
     func run() throws {
         let tls: ConsoleTLS? = try encryption.makeConsoleTLS()
         // Credentials are for the node's port. The data directory would make their user an operator.
-        let fallback: NodeEndpoint = user == nil && tls == nil ? ClusterOptions.accessibleLocalNode : ClusterOptions.defaultNode
+        let fallback: NodeEndpoint =
+            user == nil && tls == nil ? ClusterOptions.accessibleLocalNode : ClusterOptions.defaultNode
         var options = ConsoleOptions(place: place ?? fallback)
         options.statements = statements
         options.format = format
@@ -69,13 +89,17 @@ struct ConsoleCommand: ParsableCommand {
 
 func parseEndpoint(_ text: String) throws -> NodeEndpoint {
     guard let place = NodeEndpoint(text) else {
-        throw ValidationError("must be host:port or the path of the node's data directory (containing a slash), is \"\(text)\".")
+        throw ValidationError(
+            "must be host:port or the path of the node's data directory (containing a slash), is \"\(text)\"."
+        )
     }
     return place
 }
 
 private func readFormat(_ text: String) throws -> OutputFormat {
-    guard let format = OutputFormat(rawValue: text) else { throw ValidationError("must be table, tsv, json or vertical, is \"\(text)\".") }
+    guard let format = OutputFormat(rawValue: text) else {
+        throw ValidationError("must be table, tsv, json or vertical, is \"\(text)\".")
+    }
     return format
 }
 

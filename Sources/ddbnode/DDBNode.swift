@@ -63,25 +63,35 @@ struct DDBNode: ParsableCommand {
         groupedSubcommands: [
             CommandGroup(
                 name: "Setup",
-                subcommands: [DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, GatewayCommand.self, CheckConfig.self]),
-            CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self, RestoreTableCommand.self, LogCommand.self]),
+                subcommands: [
+                    DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, GatewayCommand.self,
+                    CheckConfig.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Backup",
+                subcommands: [BackupCommand.self, RestoreCommand.self, RestoreTableCommand.self, LogCommand.self]
+            ),
             CommandGroup(name: "Migration", subcommands: [ImportCommand.self, AdoptCommand.self, ExportCommand.self]),
             CommandGroup(
                 name: "Inspection",
                 subcommands: [
-                    StatusCommand.self, TopCommand.self, DoctorCommand.self, HistoryCommand.self, SettingsCommand.self, VerifyCommand.self,
-                    ConsoleCommand.self,
-                ]),
+                    StatusCommand.self, TopCommand.self, DoctorCommand.self, HistoryCommand.self, SettingsCommand.self,
+                    VerifyCommand.self, ConsoleCommand.self,
+                ]
+            ),
             CommandGroup(
                 name: "Maintenance",
                 subcommands: [
-                    ConfigCommand.self, RotateCommand.self, SwitchoverCommand.self, VoteCommand.self, RestartCommand.self, UpgradeCommand.self,
-                    RebuildCommand.self,
+                    ConfigCommand.self, RotateCommand.self, SwitchoverCommand.self, VoteCommand.self,
+                    RestartCommand.self, UpgradeCommand.self, RebuildCommand.self,
                     RemoveCommand.self, PauseCommand.self, ResumeCommand.self,
                     AcknowledgeCommand.self,
                     PromoteCommand.self,
-                ]),
-        ])
+                ]
+            ),
+        ]
+    )
 
     @OptionGroup var node: NodeFlags
 
@@ -94,7 +104,11 @@ struct DDBNode: ParsableCommand {
     func run() throws {
         ServiceNotifier.claimSocket()
         let environment = EnvironmentVariables.current
-        var source: SettingsSource = SettingsSource(file: configPath(config), flags: node.flags, environment: environment)
+        var source: SettingsSource = SettingsSource(
+            file: configPath(config),
+            flags: node.flags,
+            environment: environment
+        )
         var own: LoadedSettings = try loadSettings(source)
         let (plan, firstStart): (StartPlan, FirstStart?)
         do throws(CommandFailure) {
@@ -123,7 +137,9 @@ private func openConsole(_ place: NodeEndpoint) {
     LogWriter.standardError.write("ddbnode: cannot start the console: \(String(cString: strerror(error)))\n")
 }
 
-func configPath(_ flag: String?) -> String? { flag ?? ProcessEnvironment.all["DDBNODE_CONFIG"].flatMap { $0.isEmpty ? nil : $0 } }
+func configPath(_ flag: String?) -> String? {
+    flag ?? ProcessEnvironment.all["DDBNODE_CONFIG"].flatMap { $0.isEmpty ? nil : $0 }
+}
 
 /// Loads the settings. If they are invalid, prints all errors to standard error and throws.
 func loadSettings(_ source: SettingsSource) throws(ExitStatus) -> LoadedSettings {

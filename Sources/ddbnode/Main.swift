@@ -15,7 +15,10 @@ enum Main {
         signal(SIGPIPE, SIG_IGN)
         do {
             let names = DDBNode.configuration.subcommands.map { $0.configuration.commandName }
-            var command = try (names.contains(CommandLine.arguments.dropFirst().first) ? Subcommands.parseAsRoot() : DDBNode.parseAsRoot())
+            var command =
+                try
+                (names.contains(CommandLine.arguments.dropFirst().first)
+                ? Subcommands.parseAsRoot() : DDBNode.parseAsRoot())
             try command.run()
         } catch let status as ExitStatus {
             exit(status.code)

@@ -14,25 +14,46 @@ struct TLSOptions: ParsableArguments {
     @Option(
         name: .customLong("tls-authorities"),
         help: ArgumentHelp(
-            "Verify the node's certificate and host name against the CAs in this PEM file, such as a copy of the node's certificate.pem.",
-            valueName: "file"))
+            """
+            Verify the node's certificate and host name against the CAs in this PEM file, such as a copy of the node's \
+            certificate.pem.
+            """,
+            valueName: "file"
+        )
+    )
     var authorities: String?
 
-    @Option(name: .customLong("tls-certificate"), help: ArgumentHelp("Authenticate with this client certificate (PEM).", valueName: "file"))
+    @Option(
+        name: .customLong("tls-certificate"),
+        help: ArgumentHelp("Authenticate with this client certificate (PEM).", valueName: "file")
+    )
     var certificate: String?
 
-    @Option(name: .customLong("tls-key"), help: ArgumentHelp("The client certificate's private key (PEM).", valueName: "file"))
+    @Option(
+        name: .customLong("tls-key"),
+        help: ArgumentHelp("The client certificate's private key (PEM).", valueName: "file")
+    )
     var key: String?
 
     @Option(
-        help: ArgumentHelp("Authenticate as an operator with the cluster secret in this file. Works even if the database is down.", valueName: "file")
+        help: ArgumentHelp(
+            "Authenticate as an operator with the cluster secret in this file. Works even if the database is down.",
+            valueName: "file"
+        )
     )
     var secretFile: String?
 
     func validate() throws {
-        if (certificate == nil) != (key == nil) { throw ValidationError("--tls-certificate and --tls-key must be given together.") }
+        if (certificate == nil) != (key == nil) {
+            throw ValidationError("--tls-certificate and --tls-key must be given together.")
+        }
         if secretFile != nil, authorities != nil || certificate != nil {
-            throw ValidationError("--secret-file authenticates both sides and cannot be combined with --tls-authorities or --tls-certificate.")
+            throw ValidationError(
+                """
+                --secret-file authenticates both sides and cannot be combined with --tls-authorities or \
+                --tls-certificate.
+                """
+            )
         }
     }
 
@@ -47,7 +68,10 @@ struct TLSOptions: ParsableArguments {
         }
         wanted.caCertificates = try authorities.map { try readFile($0, "--tls-authorities") }
         if let certificate, let key {
-            wanted.identity = TLSIdentity(key: try readFile(key, "--tls-key"), certificates: try readFile(certificate, "--tls-certificate"))
+            wanted.identity = TLSIdentity(
+                key: try readFile(key, "--tls-key"),
+                certificates: try readFile(certificate, "--tls-certificate")
+            )
         }
         return wanted
     }

@@ -53,8 +53,12 @@ import ReplicationLog
     private var described: ServerEnvironment?
 
     init(
-        _ context: NodeContext, _ access: BackupAccess, _ history: History, _ environment: ServerEnvironment,
-        hasQuorum: @escaping @LoopActor () -> Bool, report: @escaping @LoopActor (Event) -> Void
+        _ context: NodeContext,
+        _ access: BackupAccess,
+        _ history: History,
+        _ environment: ServerEnvironment,
+        hasQuorum: @escaping @LoopActor () -> Bool,
+        report: @escaping @LoopActor (Event) -> Void
     ) {
         self.context = context
         self.history = history
@@ -110,7 +114,9 @@ import ReplicationLog
         write(currentAt: nil, then: { [self] in readNextSource() }) { writer throws(OperationFailure) in
             while !cursor.isAtEnd {
                 let events: [UInt8]
-                do throws(JournalProblem) { events = try cursor.readEvents() } catch { throw OperationFailure("\(error)") }
+                do throws(JournalProblem) { events = try cursor.readEvents() } catch {
+                    throw OperationFailure("\(error)")
+                }
                 try writer.append(events)
             }
         }
@@ -119,9 +125,12 @@ import ReplicationLog
     /// The reader pauses between intervals, because reading each transaction at its commit costs several wake-ups.
     private func followBinlog() {
         var started: CommittedLogReader?
-        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) { [self] gtid, event, isLast in
+        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) {
+            [self] gtid, event, isLast in
             buffer += event
-            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else { return true }
+            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else {
+                return true
+            }
             flushIfDue()
             return false
         } failed: { [self] reason in
@@ -158,7 +167,8 @@ import ReplicationLog
     }
 
     private func write(
-        currentAt time: Moment?, then next: @escaping @LoopActor @Sendable () -> Void,
+        currentAt time: Moment?,
+        then next: @escaping @LoopActor @Sendable () -> Void,
         _ work: @escaping @Sendable (ArchiveWriter) throws(OperationFailure) -> Void
     ) {
         isWriting = true

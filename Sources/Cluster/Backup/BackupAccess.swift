@@ -35,10 +35,13 @@ struct Review: Sendable {
         let timely: [History.Base] = bases.filter { !$0.isFromFuture }.sorted { $0.time < $1.time }
         let recorded: ServerEnvironment? = timely.last?.environment
         // A restored cluster applies the recorded retention, and must not delete what a longer one has kept.
-        let hasOtherRetention: Bool = recorded.map { $0.nodeSettings["backup.keep"] != environment.nodeSettings["backup.keep"] } ?? false
+        let hasOtherRetention: Bool =
+            recorded.map { $0.nodeSettings["backup.keep"] != environment.nodeSettings["backup.keep"] } ?? false
         contents = HistoryContents(
-            baseTimes: timely.map(\.time), lastDrill: history.lastDrill(),
-            isOutdated: recorded?.replaysLike(environment) == false || hasOtherRetention)
+            baseTimes: timely.map(\.time),
+            lastDrill: history.lastDrill(),
+            isOutdated: recorded?.replaysLike(environment) == false || hasOtherRetention
+        )
         formerSeries = recorded?.series == environment.series ? nil : recorded?.series
     }
 }
@@ -51,7 +54,11 @@ final class StoreTrouble: Sendable {
 
     func set(_ reason: String?) { current.withLock { held in held = reason.map { ($0, held?.since ?? .now) } } }
 
-    var reason: String? { current.withLock(\.self).flatMap { $0.since.duration(to: .now) > .seconds(Self.toleratedSeconds) ? $0.reason : nil } }
+    var reason: String? {
+        current.withLock(\.self).flatMap {
+            $0.since.duration(to: .now) > .seconds(Self.toleratedSeconds) ? $0.reason : nil
+        }
+    }
 }
 
 /// The settings and credentials with which blocking work reaches the node's database and repository.
@@ -77,7 +84,12 @@ struct BackupAccess: Sendable {
     func connect() throws(OperationFailure) -> BlockingConnection {
         guard settings.database.mode == .private else { throw OperationFailure("backups need a private database") }
         guard let target, case .socket(let socket) = target.endpoint else { throw .transient("the database is down") }
-        return try .forLoading(socket: socket, name: "the node's database", user: target.account.user, password: target.account.password)
+        return try .forLoading(
+            socket: socket,
+            name: "the node's database",
+            user: target.account.user,
+            password: target.account.password
+        )
     }
 
     /// Returns the cluster's repository, and the ID of its history. It is nil if no master has begun one.
@@ -93,9 +105,13 @@ struct BackupAccess: Sendable {
     func openHistory(replacing: String?, committed: @Sendable () -> Position) throws(OperationFailure) -> History {
         let database: BlockingConnection = try connect()
         let stored: ArchiveIdentity? = try ArchiveIdentity(on: database)
-        guard let newID = try? Digests.randomHex(16) else { throw OperationFailure("the system's random source is not readable") }
+        guard let newID = try? Digests.randomHex(16) else {
+            throw OperationFailure("the system's random source is not readable")
+        }
         var identity: ArchiveIdentity = stored ?? ArchiveIdentity(clusterID: newID, history: History.makeID())
-        if identity.history == replacing { identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID()) }
+        if identity.history == replacing {
+            identity = ArchiveIdentity(clusterID: identity.clusterID, history: History.makeID())
+        }
         if identity != stored { try identity.store(on: database) }
         let known: KnownLocation = KnownLocation(location, on: database)
         let isKnown: Bool = try known.isRecorded()
@@ -123,13 +139,18 @@ struct BackupAccess: Sendable {
         return environment
     }
 
-    private func open(for identity: ArchiveIdentity, founder: Repository.Founder?) throws(OperationFailure) -> Repository {
+    private func open(for identity: ArchiveIdentity, founder: Repository.Founder?) throws(OperationFailure)
+        -> Repository
+    {
         let repository: Repository
-        do throws(OperationFailure) { repository = try Repository(settings.backup, founder: founder, onTrouble: trouble.set) } catch {
+        do throws(OperationFailure) {
+            repository = try Repository(settings.backup, founder: founder, onTrouble: trouble.set)
+        } catch {
             guard error.objectFault == .missing else { throw error }
             throw OperationFailure(
                 "\(location) does not have this cluster's repository; check that it is mounted or reachable, "
-                    + "or begin an empty one there with ddbnode backup create --new-repository")
+                    + "or begin an empty one there with ddbnode backup create --new-repository"
+            )
         }
         guard repository.clusterID == identity.clusterID else {
             throw OperationFailure("\(location) is another cluster's repository; choose an empty directory or prefix")
@@ -139,8 +160,13 @@ struct BackupAccess: Sendable {
 
     /// Returns the beginning of the newest binlog file.
     func binlogStart() -> [UInt8] {
-        let numbers: [String] = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter { Int($0.trimmingPrefix("binlog.")) != nil }
-        let descriptor: Int32 = Glibc.open("\(dataDirectory)/mariadb/\(numbers.max { ($0.count, $0) < ($1.count, $1) } ?? "")", O_RDONLY | O_CLOEXEC)
+        let numbers: [String] = ((try? FileIO.entryNames(in: dataDirectory + "/mariadb")) ?? []).filter {
+            Int($0.trimmingPrefix("binlog.")) != nil
+        }
+        let descriptor: Int32 = Glibc.open(
+            "\(dataDirectory)/mariadb/\(numbers.max { ($0.count, $0) < ($1.count, $1) } ?? "")",
+            O_RDONLY | O_CLOEXEC
+        )
         defer { close(descriptor) }
         return (try? FileIO.read(descriptor, from: 0, count: 4096)) ?? []
     }

@@ -56,7 +56,9 @@ import SystemIO
     func status(of id: String) -> BackupJobStatus { jobs.first { $0.id == id }?.status ?? .failed(Self.lostReason) }
 
     private func run(
-        _ job: Job, on queue: DispatchQueue, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void,
+        _ job: Job,
+        on queue: DispatchQueue,
+        done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void,
         _ work: @escaping @Sendable () throws(OperationFailure) -> BackupJobStatus
     ) {
         queue.perform(work) { result in
@@ -80,14 +82,22 @@ import SystemIO
     }
 
     func restoreTable(
-        _ request: TableRestoreRequest, _ history: History, _ access: BackupAccess, _ gate: WriteGate, job: Job,
+        _ request: TableRestoreRequest,
+        _ history: History,
+        _ access: BackupAccess,
+        _ gate: WriteGate,
+        job: Job,
         done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
     ) {
         let restore: TableRestore = TableRestore(request)
         run(job, on: restores, done: done) { () throws(OperationFailure) in
             guard let target = request.target else { throw OperationFailure("the request names no moment") }
             try restore.check(on: access.connect())
-            var wanted: RestorePlan.Request = RestorePlan.Request(target, history: request.history, skipped: request.skipped)
+            var wanted: RestorePlan.Request = RestorePlan.Request(
+                target,
+                history: request.history,
+                skipped: request.skipped
+            )
             wanted.skippedTables = Set(request.skippedTables ?? [])
             let plan: RestorePlan = try RestorePlan(current: history, wanted)
             let restored: RestoredDatabase
@@ -106,13 +116,27 @@ import SystemIO
         }
     }
 
-    private nonisolated static func restore(_ plan: RestorePlan, _ access: BackupAccess, job: Job) throws(OperationFailure) -> RestoredDatabase {
-        try RestoredDatabase(plan, work: access.scratchDirectory, machine: access.settings.database, progress: job.report)
+    private nonisolated static func restore(_ plan: RestorePlan, _ access: BackupAccess, job: Job)
+        throws(OperationFailure) -> RestoredDatabase
+    {
+        try RestoredDatabase(
+            plan,
+            work: access.scratchDirectory,
+            machine: access.settings.database,
+            progress: job.report
+        )
     }
 
-    func drill(_ history: String, _ access: BackupAccess, job: Job, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void) {
+    func drill(
+        _ history: String,
+        _ access: BackupAccess,
+        job: Job,
+        done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
+    ) {
         run(job, on: restores, done: done) { () throws(OperationFailure) in
-            guard let repository = try access.findRepository()?.repository else { throw OperationFailure("this node knows no repository yet") }
+            guard let repository = try access.findRepository()?.repository else {
+                throw OperationFailure("this node knows no repository yet")
+            }
             let plan: RestorePlan = try RestorePlan(repository, RestorePlan.Request(.latest, history: history)) { _ in }
             _ = try Self.restore(plan, access, job: job).completeDrill()
             return .done()

@@ -21,7 +21,8 @@ package import Telemetry
     var logHistory: LogHistory? { get }
     /// The end of the master's log when it began to lead.
     var inheritedLogEnd: Position? { get }
-    /// On a master: this node, and the equal slaves with its series of MariaDB. It could not restore a newer slave's files, nor an older slave its own.
+    /// On a master: this node, and the equal slaves with its series of MariaDB. It could not restore a newer slave's
+    /// files, nor an older slave its own.
     var nodeStatuses: [NodeStatus] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
@@ -76,10 +77,18 @@ package import Telemetry
     private var conditions: BackupConditions {
         func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
         return BackupConditions(
-            duty: delegate.backupDuty, epoch: context.directory.state.hardState.epoch, nowMs: EventLoop.nowMs(), now: .now,
+            duty: delegate.backupDuty,
+            epoch: context.directory.state.hardState.epoch,
+            nowMs: EventLoop.nowMs(),
+            now: .now,
             intervals: BackupIntervals(
-                baseSeconds: seconds(settings.schedule), drillSeconds: seconds(settings.verifySchedule), keepSeconds: seconds(settings.keep)),
-            hasRunningJob: jobs.hasRunningJob, storeTrouble: trouble.reason)
+                baseSeconds: seconds(settings.schedule),
+                drillSeconds: seconds(settings.verifySchedule),
+                keepSeconds: seconds(settings.keep)
+            ),
+            hasRunningJob: jobs.hasRunningJob,
+            storeTrouble: trouble.reason
+        )
     }
 
     /// Call this once a second.
@@ -103,7 +112,8 @@ package import Telemetry
         return true
     }
 
-    /// Reports that restores from the existing base backups may not lead to the master's state, and takes a new one from the master.
+    /// Reports that restores from the existing base backups may not lead to the master's state, and takes a new one
+    /// from the master.
     package func masterMayDifferFromLog(in object: String) {
         guard isConfigured else { return }
         context.log.logAndAudit("the archive may differ from the master", ["object": object], as: .warning)
@@ -111,7 +121,9 @@ package import Telemetry
     }
 
     /// The marker lasts until the archive has started a new history.
-    package func prepareForcedPromotion() throws(SystemError) { if isConfigured { try TextFile.replace(newHistoryMarker, with: "") } }
+    package func prepareForcedPromotion() throws(SystemError) {
+        if isConfigured { try TextFile.replace(newHistoryMarker, with: "") }
+    }
 
     /// The moment up to which this node knows all commits. Read it before the node begins to stop.
     package var currentMoment: Moment? { archive?.archiver.currentMoment }
@@ -129,10 +141,16 @@ package import Telemetry
         }
     }
 
-    private func waitUntil(milliseconds: Int, _ condition: @escaping @LoopActor () -> Bool, then done: @escaping @LoopActor (Bool) -> Void) {
+    private func waitUntil(
+        milliseconds: Int,
+        _ condition: @escaping @LoopActor () -> Bool,
+        then done: @escaping @LoopActor (Bool) -> Void
+    ) {
         guard !condition() else { return done(true) }
         guard milliseconds > 0 else { return done(false) }
-        context.loop.after(milliseconds: Self.waitStepMs) { [self] in waitUntil(milliseconds: milliseconds - Self.waitStepMs, condition, then: done) }
+        context.loop.after(milliseconds: Self.waitStepMs) { [self] in
+            waitUntil(milliseconds: milliseconds - Self.waitStepMs, condition, then: done)
+        }
     }
 
     // MARK: Actions
@@ -140,7 +158,11 @@ package import Telemetry
     /// - Parameters:
     ///   - opened: the history that the repository's answer is about.
     ///   - job: the job that has asked for a base backup.
-    private func perform(_ actions: [BackupMachine.Action], opened: (History, Review)? = nil, job: BackupJobs.Job? = nil) {
+    private func perform(
+        _ actions: [BackupMachine.Action],
+        opened: (History, Review)? = nil,
+        job: BackupJobs.Job? = nil
+    ) {
         for action in actions where !isRetired {
             switch action {
             case .send(let request): send(request)
@@ -152,8 +174,10 @@ package import Telemetry
             case .takeBase: takeBase(for: job)
             case .drill: drill()
             case .tidy(let expires): tidy(expires: expires)
-            case .reportFailure(let reason): if !context.isStopping { context.log.warning("the backup repository cannot be used", ["why": reason]) }
-            case .reportBrokenChain(let reason): context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
+            case .reportFailure(let reason):
+                if !context.isStopping { context.log.warning("the backup repository cannot be used", ["why": reason]) }
+            case .reportBrokenChain(let reason):
+                context.log.logAndAudit("the archive starts a new history", ["why": reason], as: .warning)
             }
         }
     }
@@ -163,7 +187,9 @@ package import Telemetry
         switch request {
         case .readEnd(let toleratesFailure, let checksRepository):
             askMasterForEnd { [self] reported in
-                if let reported, !checksRepository { return perform(machine.repositoryAnswered(.end(reported), conditions)) }
+                if let reported, !checksRepository {
+                    return perform(machine.repositoryAnswered(.end(reported), conditions))
+                }
                 ask { () throws(OperationFailure) in
                     do throws(OperationFailure) {
                         guard let (repository, history) = try access.findRepository() else { return .end(nil) }
@@ -175,7 +201,8 @@ package import Telemetry
                     }
                 }
             }
-        case .readHistoryID: ask { () throws(OperationFailure) in .historyID(try ArchiveIdentity(on: access.connect())?.history) }
+        case .readHistoryID:
+            ask { () throws(OperationFailure) in .historyID(try ArchiveIdentity(on: access.connect())?.history) }
         case .open(let replacing): open(access, replacing: replacing)
         case .review: review(access)
         }
@@ -195,7 +222,8 @@ package import Telemetry
     }
 
     private func ask<Value: Sendable>(
-        _ work: @escaping @Sendable () throws(OperationFailure) -> Value, then use: @escaping @LoopActor @Sendable (Value) -> Void
+        _ work: @escaping @Sendable () throws(OperationFailure) -> Value,
+        then use: @escaping @LoopActor @Sendable (Value) -> Void
     ) {
         queue.perform(work) { [self] result in
             switch result {
@@ -210,17 +238,25 @@ package import Telemetry
             let history: History = try access.openHistory(replacing: replacing) { applied.value }
             return (history, try Review(history, try access.environment()))
         } then: { [self] history, review in
-            // A master whose machine was reverted to a snapshot may have passed the archive's end with other transactions.
-            let isInherited: Bool = hasArchived || history.end == history.start || history.end <= delegate.inheritedLogEnd ?? history.end
-            let isInLog: Bool = isInherited && history.end <= context.appliedPosition.value && delegate.logHistory?.contradicts(history.end) != true
-            // The archive would give the former master's last transactions the new master's format, which decides how rows are read.
+            // A master whose machine was reverted to a snapshot may have passed the archive's end with other
+            // transactions.
+            let isInherited: Bool =
+                hasArchived || history.end == history.start || history.end <= delegate.inheritedLogEnd ?? history.end
+            let isInLog: Bool =
+                isInherited && history.end <= context.appliedPosition.value
+                && delegate.logHistory?.contradicts(history.end) != true
+            // The archive would give the former master's last transactions the new master's format, which decides how
+            // rows are read.
             let upgrade: String? = review.formerSeries.map {
                 "the master's MariaDB has changed from \($0) to \(review.environment.series?.description ?? "-")"
             }
             let gap: String? = review.checkedEnd == nil ? BackupMachine.lostHistoryReason : nil
             let answer: BackupMachine.Answer = .opened(
-                history: history.id, history.archiveEnd, review.contents,
-                obstacle: isInLog ? gap ?? upgrade : "the cluster has lost transactions that are archived")
+                history: history.id,
+                history.archiveEnd,
+                review.contents,
+                obstacle: isInLog ? gap ?? upgrade : "the cluster has lost transactions that are archived"
+            )
             perform(machine.repositoryAnswered(answer, conditions), opened: (history, review))
         }
     }
@@ -257,7 +293,8 @@ package import Telemetry
         guard let (archiver, _, review) = archive else { return }
         // A slave that has not met the difference yet would pass it on.
         let donors: [NodeStatus] = delegate.nodeStatuses.filter { machine.unloggedChange == nil || $0.id == context.id }
-        let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: donors) { [self] result in
+        let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: donors) {
+            [self] result in
             base = nil
             switch result {
             case .failure(let failure):
@@ -270,7 +307,9 @@ package import Telemetry
                 machine.baseEnded(error: nil, conditions)
                 // A slave's copy can lack the operator's last writes.
                 guard let job else { return }
-                start(job, covering: Moment(seconds: .min)) { job.finish(.done(bases: [CreatedBase(position: "\(position)", history: $0.id)])) }
+                start(job, covering: Moment(seconds: .min)) {
+                    job.finish(.done(bases: [CreatedBase(position: "\(position)", history: $0.id)]))
+                }
             }
         }
         base = (backup, job)
@@ -299,11 +338,16 @@ package import Telemetry
         housekeeping.perform { [history = archiver.history] () throws(OperationFailure) -> String? in
             try housekeeper.compact(history)
             guard let keepMs else { return nil }
-            return try housekeeper.expire(history, bases: review.bases, before: Moment(seconds: Moment.now.seconds - keepMs / 1000))
+            return try housekeeper.expire(
+                history,
+                bases: review.bases,
+                before: Moment(seconds: Moment.now.seconds - keepMs / 1000)
+            )
         } done: { [self] result in
             switch result {
             case .success(let refusal): machine.tidyingEnded(refusal == nil ? .done : .deletionRefused)
-            case .failure(let failure): machine.tidyingEnded(.failed(failure.description, isDamage: failure.isLostObject))
+            case .failure(let failure):
+                machine.tidyingEnded(.failed(failure.description, isDamage: failure.isLostObject))
             }
         }
     }
@@ -315,11 +359,15 @@ package import Telemetry
     // MARK: Commands
 
     package func perform(_ request: BackupRequest) throws(ReplyError) -> AdminReply {
-        guard isConfigured else { throw ReplyError(.badRequest, "this node has no backups; turn them on with ddbnode backup enable") }
+        guard isConfigured else {
+            throw ReplyError(.badRequest, "this node has no backups; turn them on with ddbnode backup enable")
+        }
         switch request {
         case .status(let id): return .job(jobs.status(of: id))
         case .archiveEnd:
-            guard archive != nil, let end = machine.end else { throw ReplyError(.notReady, "this node does not archive now") }
+            guard archive != nil, let end = machine.end else {
+                throw ReplyError(.notReady, "this node does not archive now")
+            }
             return .archiveEnd(last: end.position.gtid, checkedAt: end.checkedAt)
         case .drill(let history):
             let job: BackupJobs.Job = try jobs.add()
@@ -334,7 +382,9 @@ package import Telemetry
                     machine.retryRequested()
                 }
             }
-            start(job, onceArchived: ArchiveEnd(position: .start, time: Moment(seconds: .min))) { [self] _ in requestBase(for: job) }
+            start(job, onceArchived: ArchiveEnd(position: .start, time: Moment(seconds: .min))) { [self] _ in
+                requestBase(for: job)
+            }
             return job.receipt
         case .prove:
             let job: BackupJobs.Job = try addMastersJob(despiteError: true)
@@ -351,7 +401,9 @@ package import Telemetry
         case .restoreTable(let restore):
             let job: BackupJobs.Job = try addMastersJob()
             start(job, covering: .now) { [self] history in
-                jobs.restoreTable(restore, history, access, context.writeGate, job: job) { [self] in audit("restore-table", $0?.description) }
+                jobs.restoreTable(restore, history, access, context.writeGate, job: job) { [self] in
+                    audit("restore-table", $0?.description)
+                }
             }
             return job.receipt
         }
@@ -372,14 +424,23 @@ package import Telemetry
         }
     }
 
-    private func start(_ job: BackupJobs.Job, onceArchived needed: ArchiveEnd, _ work: @escaping @LoopActor (History) -> Void) {
+    private func start(
+        _ job: BackupJobs.Job,
+        onceArchived needed: ArchiveEnd,
+        _ work: @escaping @LoopActor (History) -> Void
+    ) {
         waitUntil(milliseconds: Self.jobWaitMsMax) { [self] in
             guard let archiver = archive?.archiver else { return false }
             archiver.awaited = max(needed.time, archiver.awaited ?? needed.time)
             return archiver.covers(needed)
         } then: { [self] isCovered in
             guard isCovered, let history = archive?.archiver.history else {
-                return job.finish(.failed(machine.error ?? trouble.reason ?? "the archive has not caught up in \(Self.jobWaitMsMax / 1000) s"))
+                return job.finish(
+                    .failed(
+                        machine.error ?? trouble.reason
+                            ?? "the archive has not caught up in \(Self.jobWaitMsMax / 1000) s"
+                    )
+                )
             }
             work(history)
         }
@@ -394,7 +455,9 @@ package import Telemetry
 
     private func awaitDrill(of history: String, for job: BackupJobs.Job) {
         let schedule: BackupSchedule = machine.schedule
-        guard machine.history == history, !isRetired else { return job.finish(.failed(machine.error ?? BackupJobs.lostReason)) }
+        guard machine.history == history, !isRetired else {
+            return job.finish(.failed(machine.error ?? BackupJobs.lostReason))
+        }
         if let reason = schedule.baseError { return job.finish(.failed("the base backup has failed: \(reason)")) }
         guard schedule.isDrillRequested else {
             if let reason = schedule.drillError { return job.finish(.failed("the drill has failed: \(reason)")) }
@@ -426,7 +489,8 @@ package import Telemetry
     package var statusFields: [StatusField] {
         guard isReporting else { return [] }
         return [
-            StatusField("backup.history", machine.history ?? "-"), StatusField("backup.archived", archive?.archiver.history.end.description ?? "-"),
+            StatusField("backup.history", machine.history ?? "-"),
+            StatusField("backup.archived", archive?.archiver.history.end.description ?? "-"),
             StatusField("backup.first_restorable", machine.restorable?.lowerBound.text ?? "-"),
             StatusField("backup.last_restorable", machine.restorable?.upperBound.text ?? "-"),
             StatusField("backup.last_drill", machine.schedule.lastDrill?.text ?? "-"),

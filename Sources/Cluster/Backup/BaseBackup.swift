@@ -19,7 +19,10 @@ import Snapshots
 
     /// Slaves are asked first, those of the own site and the most advanced ones before the others.
     init(
-        _ context: NodeContext, _ history: History, _ environment: ServerEnvironment, nodes: [NodeStatus],
+        _ context: NodeContext,
+        _ history: History,
+        _ environment: ServerEnvironment,
+        nodes: [NodeStatus],
         done: @escaping @LoopActor (Result<Position, OperationFailure>) -> Void
     ) {
         self.context = context
@@ -27,7 +30,9 @@ import Snapshots
         self.environment = environment
         self.done = done
         let slaves = nodes.filter { $0.role == .slave && $0.state.isReplicating }.sorted {
-            (context.isInOwnSite($0.id) ? 1 : 0, $0.appliedPosition) > (context.isInOwnSite($1.id) ? 1 : 0, $1.appliedPosition)
+            (context.isInOwnSite($0.id) ? 1 : 0, $0.appliedPosition) > (
+                context.isInOwnSite($1.id) ? 1 : 0, $1.appliedPosition
+            )
         }
         donors = slaves + nodes.filter { $0.id == context.id }
         context.loop.after(milliseconds: 0) { [self] in askNextDonor(after: "no node can provide a snapshot") }
@@ -68,7 +73,11 @@ private final class BaseReceiver: SnapshotReceiver, @unchecked Sendable {
     private let onEvent: @Sendable (SnapshotRestore.Event) -> Void
     private var writer: BaseWriter?
 
-    init(_ history: History, _ environment: ServerEnvironment, onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) {
+    init(
+        _ history: History,
+        _ environment: ServerEnvironment,
+        onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void
+    ) {
         writer = BaseWriter(history)
         self.environment = environment
         self.onEvent = onEvent

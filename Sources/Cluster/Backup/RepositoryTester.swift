@@ -37,7 +37,9 @@ import Restore
             case .read:
                 for node in probe.nodes where try !objects.hasObject(of: node) {
                     throw OperationFailure(
-                        "it does not see what node \(node) has written to \(settings.repository ?? ""); " + "mount the same share on every machine")
+                        "it does not see what node \(node) has written to \(settings.repository ?? ""); "
+                            + "mount the same share on every machine"
+                    )
                 }
             case .remove: objects.remove(of: id)
             }
@@ -55,7 +57,9 @@ import Restore
         }
     }
 
-    private nonisolated static func checkUsable(_ settings: BackupSettings, _ access: BackupAccess, mayBeEmpty: Bool) throws(OperationFailure) {
+    private nonisolated static func checkUsable(_ settings: BackupSettings, _ access: BackupAccess, mayBeEmpty: Bool)
+        throws(OperationFailure)
+    {
         let identity: ArchiveIdentity? = try ArchiveIdentity(on: try access.connect())
         guard (try? MariaDBPrograms(server: access.settings.database.serverProgramPath).backup()) != nil else {
             throw OperationFailure("mariadb-backup is missing; install it: apt-get install mariadb-backup")
@@ -66,18 +70,26 @@ import Restore
             return
         }
         guard repository.clusterID == identity?.clusterID else {
-            throw OperationFailure("\(repository.location) is another cluster's repository; choose an empty directory or prefix")
+            throw OperationFailure(
+                "\(repository.location) is another cluster's repository; choose an empty directory or prefix"
+            )
         }
     }
 
-    private func run(_ settings: BackupSettings, done: @escaping Done, _ work: @escaping @Sendable () throws(OperationFailure) -> Void) {
+    private func run(
+        _ settings: BackupSettings,
+        done: @escaping Done,
+        _ work: @escaping @Sendable () throws(OperationFailure) -> Void
+    ) {
         let silence: String = "\(settings.repository ?? "") does not answer; check the mount or the store"
         guard !isBusy else {
             let reason: String = waiting == nil ? silence : "another test of the repository is running; try again"
             return done(.failure(ReplyError(.notReady, reason)))
         }
         (isBusy, waiting) = (true, done)
-        let timer: TimerID = context.loop.after(milliseconds: Self.timeoutMs) { [self] in waiting.take()?(.failure(ReplyError(.notReady, silence))) }
+        let timer: TimerID = context.loop.after(milliseconds: Self.timeoutMs) { [self] in
+            waiting.take()?(.failure(ReplyError(.notReady, silence)))
+        }
         queue.perform { () throws(OperationFailure) -> String in
             try work()
             return try settings.keyFile.map(readBackupSecret).map { fingerprint(of: $0.bytes) } ?? "none"

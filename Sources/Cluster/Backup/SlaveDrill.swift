@@ -22,7 +22,13 @@ import EventLoop
     private let done: @LoopActor (Outcome) -> Void
 
     /// Its requests keep it alive until it calls `done`.
-    init(_ loop: EventLoop, history: String, slaves: [NodeID], send: @escaping Sender, done: @escaping @LoopActor (Outcome) -> Void) {
+    init(
+        _ loop: EventLoop,
+        history: String,
+        slaves: [NodeID],
+        send: @escaping Sender,
+        done: @escaping @LoopActor (Outcome) -> Void
+    ) {
         self.loop = loop
         self.history = history
         self.slaves = slaves

@@ -22,7 +22,15 @@ package struct BackupConditions: Sendable {
     let storeTrouble: String?
 
     /// - Parameter nowMs: the time of a monotonic clock.
-    package init(duty: Duty, epoch: Epoch, nowMs: Int, now: Moment, intervals: BackupIntervals, hasRunningJob: Bool, storeTrouble: String?) {
+    package init(
+        duty: Duty,
+        epoch: Epoch,
+        nowMs: Int,
+        now: Moment,
+        intervals: BackupIntervals,
+        hasRunningJob: Bool,
+        storeTrouble: String?
+    ) {
         self.duty = duty
         self.epoch = epoch
         self.nowMs = nowMs

@@ -18,8 +18,8 @@ package struct BackupMachine: Sendable {
     }
 
     package enum Request: Equatable, Sendable {
-        /// Find the end of the archive, from the master if it answers, and check that this node can open the repository.
-        /// The first attempt tolerates a failure, because the master may be initializing.
+        /// Find the end of the archive, from the master if it answers, and check that this node can open the
+        /// repository. The first attempt tolerates a failure, because the master may be initializing.
         case readEnd(toleratesFailure: Bool, checksRepository: Bool)
         /// Read the ID of the cluster's history from the database.
         case readHistoryID
@@ -63,7 +63,8 @@ package struct BackupMachine: Sendable {
         case outdated
     }
 
-    package static let interruptedBaseReason: String = "the base backup was interrupted by a change of master or of the repository's state"
+    package static let interruptedBaseReason: String =
+        "the base backup was interrupted by a change of master or of the repository's state"
     package static let lostHistoryReason: String = "the repository no longer has all of this history"
     private static let reviewIntervalMs: Int = 30_000
     /// Stores charge for requests, so an idle cluster looks at its repository only this often.
@@ -81,7 +82,8 @@ package struct BackupMachine: Sendable {
     package private(set) var error: String?
     /// The history that cannot be continued, until the next base backup.
     private var broken: (history: String, reason: String)?
-    /// An object whose state on the master the archive may not lead to, until a later base backup of the master is complete.
+    /// An object whose state on the master the archive may not lead to, until a later base backup of the master is
+    /// complete.
     package private(set) var unloggedChange: String?
     private var isUnloggedChangeInBase: Bool = false
     /// The epoch in which this node was master at the last tick. It can lose and regain the role between two ticks.
@@ -91,7 +93,8 @@ package struct BackupMachine: Sendable {
     private var retryBackoff: Backoff = Backoff(initialMs: 2000, maxMs: 16_000)
     /// Whether the history has been reviewed since it was opened or got a base backup.
     private var isSettled: Bool = false
-    /// On the master, the time of the next review if there are writes. On a slave, that of its next look at the repository.
+    /// On the master, the time of the next review if there are writes. On a slave, that of its next look at the
+    /// repository.
     private var nextCheckMs: Int = 0
     private var tidying: TidySchedule = TidySchedule()
     /// A drill outlasts a change of master.
@@ -136,7 +139,9 @@ package struct BackupMachine: Sendable {
             actions.append(.drill)
         }
         // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
-        if let tidy = tidying.ticked(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase) { actions.append(tidy) }
+        if let tidy = tidying.ticked(mayExpire: !isDrilling && !conditions.hasRunningJob && !isTakingBase) {
+            actions.append(tidy)
+        }
         return actions
     }
 
@@ -175,7 +180,9 @@ package struct BackupMachine: Sendable {
             retryBackoff.reset()
             // The oldest base backup is about to expire, and the next review must notice that.
             let secondAge: Int? = contents.baseTimes.dropFirst().first.map { conditions.now.seconds - $0.seconds }
-            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max { isSettled = false }
+            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max {
+                isSettled = false
+            }
             scheduleReview(conditions)
             return []
         }
@@ -248,7 +255,9 @@ package struct BackupMachine: Sendable {
     private func dueRequest(_ conditions: BackupConditions) -> Request? {
         switch state {
         case .observing:
-            conditions.duty == .slave ? .readEnd(toleratesFailure: nextRequestMs == 0, checksRepository: conditions.nowMs >= nextCheckMs) : nil
+            conditions.duty == .slave
+                ? .readEnd(toleratesFailure: nextRequestMs == 0, checksRepository: conditions.nowMs >= nextCheckMs)
+                : nil
         case .leavingHistory: conditions.duty == .master ? .readHistoryID : nil
         case .opening: conditions.duty == .master ? .open(replacing: broken?.history) : nil
         case .archiving: .review
@@ -256,7 +265,10 @@ package struct BackupMachine: Sendable {
     }
 
     private mutating func scheduleReview(_ conditions: BackupConditions) {
-        let idleMs: Int = min(Self.idleReviewIntervalMs, max(Self.reviewIntervalMs, (conditions.intervals.keepSeconds ?? .max / 1000) * 1000 / 2))
+        let idleMs: Int = min(
+            Self.idleReviewIntervalMs,
+            max(Self.reviewIntervalMs, (conditions.intervals.keepSeconds ?? .max / 1000) * 1000 / 2)
+        )
         nextCheckMs = conditions.nowMs + Self.reviewIntervalMs
         nextRequestMs = isSettled && healthProblem(conditions) == nil ? conditions.nowMs + idleMs : nextCheckMs
         isSettled = true
@@ -275,7 +287,9 @@ package struct BackupMachine: Sendable {
 
     /// Notices drills and deletions by others.
     private mutating func adopt(_ contents: HistoryContents) {
-        if let drill = contents.lastDrill, schedule.lastDrill.map({ $0 < drill }) ?? true { schedule.drillEnded(error: nil, at: drill) }
+        if let drill = contents.lastDrill, schedule.lastDrill.map({ $0 < drill }) ?? true {
+            schedule.drillEnded(error: nil, at: drill)
+        }
         // The listing may be older than a base backup that has ended since.
         let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 } ?? true
         if !isTakingBase, isCurrent {
@@ -318,16 +332,28 @@ package struct BackupMachine: Sendable {
     package func healthProblem(_ conditions: BackupConditions) -> String? {
         if let reason = error ?? conditions.storeTrouble { return "Backups do not work: \(reason)." }
         if case .observing(let stalledAt?) = state {
-            return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings."
+            return
+                """
+                The archive is complete only up to \(stalledAt.text); check that the master has the same backup \
+                settings.
+                """
         }
         guard conditions.isMaster else { return nil }
-        if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
+        if let broken {
+            return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
+        }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
         if let unloggedChange {
-            return "The archive may be wrong, because the master's \(unloggedChange) differs from its log; a new base backup is being taken."
+            return
+                """
+                The archive may be wrong, because the master's \(unloggedChange) differs from its log; a new base \
+                backup is being taken.
+                """
         }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
-        if case .failed(let reason, _) = tidying.outcome { return "Old backups cannot be compacted or deleted: \(reason)." }
+        if case .failed(let reason, _) = tidying.outcome {
+            return "Old backups cannot be compacted or deleted: \(reason)."
+        }
         let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving
         guard conditions.now.seconds - time.seconds > Self.staleSeconds else { return nil }
         guard history != nil else { return "Nothing is archived, because the repository does not answer." }
@@ -335,7 +361,9 @@ package struct BackupMachine: Sendable {
     }
 
     package var summary: String {
-        guard let restorable else { return schedule.firstBase == nil ? "There is no base backup yet." : "The first base backup is complete." }
+        guard let restorable else {
+            return schedule.firstBase == nil ? "There is no base backup yet." : "The first base backup is complete."
+        }
         return "Backups can restore \(restorable.lowerBound.text) to \(restorable.upperBound.text). "
             + (schedule.lastDrill.map { "The last drill was at \($0.text)." } ?? "No drill has run yet.")
             + (tidying.outcome == .deletionRefused ? " The store does not let expired backups be deleted yet." : "")

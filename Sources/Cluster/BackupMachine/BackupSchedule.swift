@@ -53,7 +53,8 @@ package struct BackupSchedule: Sendable {
 
     package func isDrillOverdue(_ intervals: BackupIntervals, at now: Moment) -> Bool {
         guard drillError == nil else { return true }
-        return drillDeadline(intervals).map { now.seconds > $0.due + max(Self.retrySecondsMax, $0.interval / 2) } ?? false
+        return drillDeadline(intervals).map { now.seconds > $0.due + max(Self.retrySecondsMax, $0.interval / 2) }
+            ?? false
     }
 
     /// A failed base backup is repeated at once, before the drill.

@@ -20,7 +20,12 @@ package struct GatewayLeases {
     ///   - claimed: the slots that any gateways want, which a new gateway must not take.
     ///   - start: a random number, at which the search for a free slot begins.
     package mutating func renew(
-        _ instance: String, keyID: String?, wanted: UInt32?, claimed: @autoclosure () -> Set<UInt32>, start: UInt32, nowMs: Int
+        _ instance: String,
+        keyID: String?,
+        wanted: UInt32?,
+        claimed: @autoclosure () -> Set<UInt32>,
+        start: UInt32,
+        nowMs: Int
     ) -> UInt32? {
         if let lease = byInstance[instance] {
             guard lease.keyID == keyID else { return nil }
@@ -31,14 +36,18 @@ package struct GatewayLeases {
         var slot: UInt32? = wanted.flatMap { taken.contains($0) ? nil : $0 }
         if slot == nil {
             let avoided: Set<UInt32> = taken.union(claimed())
-            slot = (0..<SessionID.gatewaySlotCount).lazy.map { ($0 &+ start) % SessionID.gatewaySlotCount }.first { !avoided.contains($0) }
+            slot = (0..<SessionID.gatewaySlotCount).lazy.map { ($0 &+ start) % SessionID.gatewaySlotCount }.first {
+                !avoided.contains($0)
+            }
         }
         byInstance[instance] = slot.map { Lease(slot: $0, keyID: keyID, renewedAtMs: nowMs) }
         return slot
     }
 
     /// Returns the instances whose sessions must end, so that their locks are released.
-    package mutating func expire(olderThanMs limitMs: Int, nowMs: Int) -> [String] { remove { nowMs - $0.renewedAtMs > limitMs } }
+    package mutating func expire(olderThanMs limitMs: Int, nowMs: Int) -> [String] {
+        remove { nowMs - $0.renewedAtMs > limitMs }
+    }
 
     /// Returns the instances whose sessions must end.
     package mutating func revoke(_ revoked: Set<String>) -> [String] { remove { Self.isRevoked($0.keyID, revoked) } }

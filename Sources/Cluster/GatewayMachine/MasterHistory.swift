@@ -2,7 +2,8 @@ import PeerProtocol
 
 /// The latest master that a gateway has heard of. The gateway follows no earlier one, even after its own restart.
 ///
-/// The sides of a forced promotion count epochs independently, so masters are ordered by their side's last forced promotion, and then by epoch.
+/// The sides of a forced promotion count epochs independently, so masters are ordered by their side's last forced
+/// promotion, and then by epoch.
 package struct MasterHistory: Equatable, Sendable {
     /// What a node says about itself and its cluster.
     struct Statement {
@@ -27,9 +28,12 @@ package struct MasterHistory: Equatable, Sendable {
     func objection(to node: Statement) -> String? {
         guard concerns(node) else { return nil }
         if removed.contains(node.standing.uuid) { return "was removed from the cluster" }
-        if let id = node.standing.promotion?.id, id == undonePromotionID { return "belongs to a forced promotion that has lost" }
+        if let id = node.standing.promotion?.id, id == undonePromotionID {
+            return "belongs to a forced promotion that has lost"
+        }
         if time(node.standing.promotion) < time(promotion) { return "was excluded by a forced promotion" }
-        return node.standing.promotion == promotion && node.heartbeat.epoch < epoch ? "has not heard of the master of epoch \(epoch)" : nil
+        return node.standing.promotion == promotion && node.heartbeat.epoch < epoch
+            ? "has not heard of the master of epoch \(epoch)" : nil
     }
 
     /// Another cluster replaces the known one only if the gateway follows its master.
@@ -38,11 +42,15 @@ package struct MasterHistory: Equatable, Sendable {
             guard isFollowed || members.isEmpty else { return }
             self = MasterHistory()
         }
-        if let id = promotion?.id, id == node.standing.undonePromotionID { (promotion, epoch, undonePromotionID) = (nil, 0, id) }
+        if let id = promotion?.id, id == node.standing.undonePromotionID {
+            (promotion, epoch, undonePromotionID) = (nil, 0, id)
+        }
         guard node.heartbeat.knowsMaster, objection(to: node) == nil else { return }
         let isLater: Bool = node.standing.promotion != promotion || node.heartbeat.epoch > epoch
         guard isLater || isFollowed else { return }
-        (promotion, epoch, members, removed) = (node.standing.promotion, node.heartbeat.epoch, node.members, node.standing.removed)
+        (promotion, epoch, members, removed) = (
+            node.standing.promotion, node.heartbeat.epoch, node.members, node.standing.removed
+        )
     }
 
     private func time(_ promotion: GatewayMessage.Promotion?) -> Int { promotion?.atUnixMs ?? -1 }
@@ -51,8 +59,9 @@ package struct MasterHistory: Equatable, Sendable {
 
     package var text: String {
         let lines: [[String]] = [
-            ["epoch", "\(epoch)"], ["promotion", promotion?.text ?? "-"], ["undone", undonePromotionID.map { "\($0)" } ?? "-"],
-            ["members"] + members.sorted(), ["removed"] + removed.sorted(),
+            ["epoch", "\(epoch)"], ["promotion", promotion?.text ?? "-"],
+            ["undone", undonePromotionID.map { "\($0)" } ?? "-"], ["members"] + members.sorted(),
+            ["removed"] + removed.sorted(),
         ]
         return lines.map { $0.joined(separator: " ") + "\n" }.joined()
     }

@@ -1,7 +1,8 @@
 package import ClusterModel
 package import PeerProtocol
 
-/// Decides from the heartbeats of all members which node a gateway takes for the master, and which links have fallen silent.
+/// Decides from the heartbeats of all members which node a gateway takes for the master, and which links have fallen
+/// silent.
 package struct MasterLocator {
     package typealias Heartbeat = GatewayMessage.Heartbeat
 
@@ -32,7 +33,8 @@ package struct MasterLocator {
     private var failures: [NodeAddress: String] = [:]
     /// The caller stores this for its next start.
     package private(set) var history: MasterHistory
-    /// After a time without any link, the first node to answer may belong to a side that has been replaced. So the others get a moment too.
+    /// After a time without any link, the first node to answer may belong to a side that has been replaced. So the
+    /// others get a moment too.
     private var survey: (answered: Set<NodeAddress>, elapsedMs: Int)?
     private var formerMaster: MasterHistory.Statement?
     /// A forced master, and the excluded one to which it will give way when they meet.
@@ -49,11 +51,18 @@ package struct MasterLocator {
     package mutating func dialed(_ address: NodeAddress) { links[address] = Link() }
 
     /// - Parameter members: the UUIDs in the node's member list.
-    package mutating func received(_ heartbeat: Heartbeat, _ standing: GatewayMessage.Standing?, members: Set<String>, from address: NodeAddress) {
+    package mutating func received(
+        _ heartbeat: Heartbeat,
+        _ standing: GatewayMessage.Standing?,
+        members: Set<String>,
+        from address: NodeAddress
+    ) {
         if reachableCount == 0 { survey = ([], 0) }
         survey?.answered.insert(address)
         links[address] = Link(
-            heartbeat: heartbeat, statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) })
+            heartbeat: heartbeat,
+            statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) }
+        )
         failures[address] = nil
         if heartbeat.slot != nil { isRevoked = false }
         chooseMaster()
@@ -81,7 +90,9 @@ package struct MasterLocator {
     private mutating func chooseMaster() {
         rivals = nil
         for node in links.values.compactMap(\.statement) { history.record(node, isFollowed: false) }
-        if let survey, survey.elapsedMs < Self.surveyMsMax, !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys)) {
+        if let survey, survey.elapsedMs < Self.surveyMsMax,
+            !survey.answered.isSuperset(of: Set(links.keys).union(failures.keys))
+        {
             return master = nil
         }
         survey = nil
@@ -91,7 +102,9 @@ package struct MasterLocator {
         let known: [NodeAddress: Link] = informed.filter { $0.value.statement.map(history.concerns) ?? true }
         if !known.isEmpty { informed = known }
         let epoch: UInt64? = informed.values.compactMap { $0.heartbeat?.epoch }.max()
-        let claimants: [NodeAddress] = informed.filter { $0.value.heartbeat?.slot != nil && $0.value.heartbeat?.epoch == epoch }.map(\.key)
+        let claimants: [NodeAddress] = informed.filter {
+            $0.value.heartbeat?.slot != nil && $0.value.heartbeat?.epoch == epoch
+        }.map(\.key)
         // One node may be known under two addresses.
         if !claimants.contains(where: { $0 == master }) { master = claimants.first }
         guard let master else { return }
@@ -100,25 +113,36 @@ package struct MasterLocator {
         if let formerMaster { history.record(formerMaster, isFollowed: true) }
     }
 
-    /// Returns an excluded master that has served since before the forced promotion. It would discard the writes of the forced one.
+    /// Returns an excluded master that has served since before the forced promotion. It would discard the writes of the
+    /// forced one.
     private func unbrokenRival(of forced: NodeAddress) -> NodeAddress? {
-        guard let own = links[forced]?.statement?.standing, own.mayGiveWay, let promotion = own.promotion else { return nil }
+        guard let own = links[forced]?.statement?.standing, own.mayGiveWay, let promotion = own.promotion else {
+            return nil
+        }
         return links.first { _, link in
-            guard link.heartbeat?.slot != nil, let other = link.statement, history.concerns(other), !own.removed.contains(other.standing.uuid)
+            guard link.heartbeat?.slot != nil, let other = link.statement, history.concerns(other),
+                !own.removed.contains(other.standing.uuid)
             else { return false }
-            return other.standing.promotion != promotion && other.standing.servesSinceUnixMs ?? .max < promotion.atUnixMs
+            return other.standing.promotion != promotion
+                && other.standing.servesSinceUnixMs ?? .max < promotion.atUnixMs
         }?.key
     }
 
     /// The cause for an application's error message.
     package var noMasterReason: String {
-        if isRevoked { return "the key of this gateway was revoked; give it a new one with ddbnode join --gateway --force" }
+        if isRevoked {
+            return "the key of this gateway was revoked; give it a new one with ddbnode join --gateway --force"
+        }
         if let rivals {
-            return "there are two masters, because \(rivals.forced) was promoted by force while \(rivals.excluded) kept serving; "
-                + "reconnect them, or stop one"
+            return
+                """
+                there are two masters, because \(rivals.forced) was promoted by force while \(rivals.excluded) kept \
+                serving; reconnect them, or stop one
+                """
         }
         let replaced: [String] = links.compactMap { address, link in
-            link.heartbeat?.slot == nil ? nil : link.statement.flatMap(history.objection).map { "\(address) claims to be master, but \($0)" }
+            link.heartbeat?.slot == nil
+                ? nil : link.statement.flatMap(history.objection).map { "\(address) claims to be master, but \($0)" }
         }
         let summary: String =
             reachableCount == 0

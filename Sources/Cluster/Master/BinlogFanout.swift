@@ -7,8 +7,8 @@ package import Replication
 import ReplicationLog
 import SchemaCatalog
 
-/// Reads the end of the master's binlog once and shares it among all slaves that are caught up. It also reports DDL to the
-/// `SchemaReader`, so it reads even without a slave.
+/// Reads the end of the master's binlog once and shares it among all slaves that are caught up. It also reports DDL to
+/// the `SchemaReader`, so it reads even without a slave.
 @LoopActor package final class BinlogFanout {
     private static let ringBytesMax = 4 << 20
 
@@ -23,7 +23,8 @@ import SchemaCatalog
     /// The position up to which earlier streams have reported DDL.
     private var examinedPosition: Position?
     private var delaysCommits = false
-    /// A description of a GTID gap that no other node accepts, which blocks commits permanently. Nil if there is no gap.
+    /// A description of a GTID gap that no other node accepts, which blocks commits permanently. Nil if there is no
+    /// gap.
     package private(set) var gtidGapDescription: String?
     /// Returns whether the database is configured, so that reading may begin.
     private var mayStartReading: @LoopActor () -> Bool = { true }
@@ -35,7 +36,8 @@ import SchemaCatalog
     /// Receives the size and the end of each frame. Returns whether spare slaves may receive it later.
     var defersFrame: @LoopActor (Int, Position) -> Bool = { _, _ in false }
 
-    /// Makes commits after `position` wait for `releaseCommits(upTo:)`. If `holds` is false, they are read from the binlog but not delayed.
+    /// Makes commits after `position` wait for `releaseCommits(upTo:)`. If `holds` is false, they are read from the
+    /// binlog but not delayed.
     func delayCommits(after position: Position, holds: Bool, mayBegin: @escaping @LoopActor () -> Bool) {
         guard !isGating || delaysCommits != holds else { return }
         endStreamAndDetachFeeds()
@@ -45,7 +47,8 @@ import SchemaCatalog
         openStream(after: position)
     }
 
-    /// Reopens the binlog stream. Call when the database may have stopped sending events or accepting acknowledgements on the old connection.
+    /// Reopens the binlog stream. Call when the database may have stopped sending events or accepting acknowledgements
+    /// on the old connection.
     func reopenStream() {
         guard stream != nil else { return }
         endStreamAndDetachFeeds()
@@ -80,9 +83,14 @@ import SchemaCatalog
     /// Registers a slave, which joins the shared stream now or once it has caught up.
     package func add(_ feed: SlaveFeed, after position: Position) {
         feeds.append(feed)
-        // Just after startup the applied position may trail the binlog, so the slave's position can be the later one. Delayed commits
-        // must be read even if the slave has them, so in that mode the stream starts at the applied position.
-        if stream == nil { openStream(after: delaysCommits ? context.appliedPosition.value : max(position, context.appliedPosition.value)) }
+        // Just after startup the applied position may trail the binlog, so the slave's position can be the later one.
+        // Delayed commits must be read even if the slave has them, so in that mode the stream starts at the applied
+        // position.
+        if stream == nil {
+            openStream(
+                after: delaysCommits ? context.appliedPosition.value : max(position, context.appliedPosition.value)
+            )
+        }
     }
 
     package func remove(_ feed: SlaveFeed) {
@@ -91,14 +99,17 @@ import SchemaCatalog
     }
 
     /// Returns the batch at which a slave at `position` joins, or nil if the slave must read the binlog itself for now.
-    package func firstBatchNumber(of position: Position) -> Int? { stream == nil ? nil : eventRing.batchNumberAfter(of: position) }
+    package func firstBatchNumber(of position: Position) -> Int? {
+        stream == nil ? nil : eventRing.batchNumberAfter(of: position)
+    }
 
     package func batch(_ number: Int) -> EventRing.Batch? { eventRing.batch(number) }
 
     /// Whether batch `number` is no longer buffered. A slave that needs it must read the binlog itself.
     func hasDroppedBatch(_ number: Int) -> Bool { stream == nil || number < eventRing.firstBatchNumber }
 
-    /// The format description event that a slave needs before any other event. Empty if the stream has not delivered it yet.
+    /// The format description event that a slave needs before any other event. Empty if the stream has not delivered it
+    /// yet.
     package var formatDescription: [UInt8] { stream?.formatDescriptionFrame ?? [] }
 
     /// Called when a slave has consumed batches.
@@ -116,7 +127,9 @@ import SchemaCatalog
         isPaused = false
         gtidGapDescription = nil
         var reader = BinlogStream.Consumer(
-            take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false }, gone: { [weak self] in self?.streamFailed($0) })
+            take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false },
+            gone: { [weak self] in self?.streamFailed($0) }
+        )
         reader.delaysCommits = delaysCommits
         reader.readsAhead = { [weak self] in self?.sendsBeforeLocalSync ?? false }
         reader.reportsDDL = true
@@ -126,13 +139,20 @@ import SchemaCatalog
         }
         reader.onSequenceGap = { [weak self] in self?.gtidGapDescription = $0 }
         reader.isDatabaseReady = mayStartReading
-        // Use this node's ID as the reader's server ID. It differs from every slave's, so a slave's own reader cannot displace this one.
-        stream = BinlogStream(context.replicationLog, after: position, serverID: context.id.rawValue, gathers: !delaysCommits, reader)
+        // Use this node's ID as the reader's server ID. It differs from every slave's, so a slave's own reader cannot
+        // displace this one.
+        stream = BinlogStream(
+            context.replicationLog,
+            after: position,
+            serverID: context.id.rawValue,
+            gathers: !delaysCommits,
+            reader
+        )
         if let limit = context.appliedPosition.quorumLimit { stream?.releaseCommits(upTo: limit) }
     }
 
-    /// Whether slaves may receive a transaction before it is durable here. This is safe with automatic elections: after a power failure
-    /// here, a node that has the transaction is elected.
+    /// Whether slaves may receive a transaction before it is durable here. This is safe with automatic elections: after
+    /// a power failure here, a node that has the transaction is elected.
     private var sendsBeforeLocalSync: Bool { delaysCommits && context.hasAutomaticFailover }
 
     private func distributeFrame(_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool {

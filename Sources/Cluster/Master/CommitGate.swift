@@ -9,10 +9,11 @@ import NodeCore
 import NodeLogging
 import Telemetry
 
-/// Blocks each commit on the master until a quorum has the transaction on disk, as counted from the slaves' acknowledgements.
+/// Blocks each commit on the master until a quorum has the transaction on disk, as counted from the slaves'
+/// acknowledgements.
 ///
-/// The wait uses MariaDB's semi-synchronous replication in AFTER_SYNC mode, with this node as the only semi-sync replica. A transaction is
-/// in the synced binlog, but neither committed nor visible, until the node acknowledges it.
+/// The wait uses MariaDB's semi-synchronous replication in AFTER_SYNC mode, with this node as the only semi-sync
+/// replica. A transaction is in the synced binlog, but neither committed nor visible, until the node acknowledges it.
 @LoopActor package final class CommitGate {
     package enum State: Equatable {
         /// Commits do not wait for other nodes.
@@ -20,8 +21,8 @@ import Telemetry
         /// Commits must wait, but the database is not configured for that yet.
         case arming
         case armed
-        /// The database cannot block commits, for the given reason. The writer's response waits for the quorum, but other clients may see
-        /// the write earlier.
+        /// The database cannot block commits, for the given reason. The writer's response waits for the quorum, but
+        /// other clients may see the write earlier.
         case afterCommit(String)
     }
 
@@ -34,13 +35,15 @@ import Telemetry
     package private(set) var quorumTracker: QuorumTracker
     package private(set) var state = State.open
     private var isDatabaseUp = false
-    /// Whether commits are gated even if they wait only for this node. True with a witness, which must know the in-sync set.
+    /// Whether commits are gated even if they wait only for this node. True with a witness, which must know the in-sync
+    /// set.
     private var gatesEveryCommit = false
     private var isClosed = false
     /// The loop time at which the quorum was lost, or nil while enough slaves are reachable.
     private var quorumLostSinceMs: Int?
     private var isQuorumLossLogged = false
-    /// The end of the binlog when the database started. A quorum must hold the log up to here before clients are served.
+    /// The end of the binlog when the database started. A quorum must hold the log up to here before clients are
+    /// served.
     private var startupBinlogEnd: Position?
     private var onStartupLogReplicated: (@LoopActor (String?) -> Void)?
     /// The positions that are durable here but not yet on a quorum, each with the time its wait began.
@@ -56,7 +59,13 @@ import Telemetry
         self.delegate = host
         self.fanout = fanout
         let own = host.context.id
-        quorumTracker = QuorumTracker(own: own, voters: [own], copies: 1, watermark: .start, epochStart: marker?.sequence ?? 0)
+        quorumTracker = QuorumTracker(
+            own: own,
+            voters: [own],
+            copies: 1,
+            watermark: .start,
+            epochStart: marker?.sequence ?? 0
+        )
         fanout.onDurablePosition = { [weak self] in self?.recordLocallyDurable($0) }
     }
 
@@ -69,7 +78,8 @@ import Telemetry
         case .open, .arming: false
         }
     }
-    /// Whether semi-sync must be enabled on the database. Nil while it is being enabled, or if the database cannot enable it.
+    /// Whether semi-sync must be enabled on the database. Nil while it is being enabled, or if the database cannot
+    /// enable it.
     package var requiresSemiSync: Bool? {
         switch state {
         case .open: mustGateCommits ? nil : false
@@ -86,7 +96,8 @@ import Telemetry
 
     // MARK: The database
 
-    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving. `done` receives an error message or nil.
+    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving. `done` receives an
+    /// error message or nil.
     package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (String?) -> Void) {
         guard !isClosed else { return done("this node is no longer master") }
         isDatabaseUp = true
@@ -101,7 +112,10 @@ import Telemetry
             startupBinlogEnd = binlog
             onStartupLogReplicated = done
             if quorumTracker.watermark < binlog {
-                context.log.notice("waiting until enough nodes hold what this master has", ["position": "\(binlog)", "nodes": "\(requiredCopies)"])
+                context.log.notice(
+                    "waiting until enough nodes hold what this master has",
+                    ["position": "\(binlog)", "nodes": "\(requiredCopies)"]
+                )
             }
             checkStartupLogReplicated()
         }
@@ -117,27 +131,41 @@ import Telemetry
     /// A message explaining why this master cannot start serving or cannot commit, or nil if nothing blocks it.
     var blockedMessage: String? {
         if let gap = fanout.gtidGapDescription {
-            return "Writes are blocked permanently on this master: \(gap), because a client set gtid_seq_no, and no other node accepts the gap. "
-                + "Kill this node, run .promote on another one, and restart this one: it rolls back the writes that were never acknowledged."
+            return
+                "Writes are blocked permanently on this master: \(gap), because a client set gtid_seq_no, and "
+                + "no other node accepts the gap. "
+                    + """
+                    Kill this node, run .promote on another one, and restart this one: it rolls back the writes that \
+                    were never acknowledged.
+                    """
         }
-        guard let startupBinlogEnd, onStartupLogReplicated != nil, quorumTracker.watermark < startupBinlogEnd else { return nil }
+        guard let startupBinlogEnd, onStartupLogReplicated != nil, quorumTracker.watermark < startupBinlogEnd else {
+            return nil
+        }
         return
-            "This master serves once \(requiredCopies) nodes hold what it has (\(startupBinlogEnd)); they are known to hold \(quorumTracker.watermark)."
+            """
+            This master serves once \(requiredCopies) nodes hold what it has (\(startupBinlogEnd)); they are known to \
+            hold \(quorumTracker.watermark).
+            """
     }
 
     private func enableSemiSync(after position: Position, done: @escaping @LoopActor (String?) -> Void) {
         state = .arming
         context.appliedPosition.quorumLimit = quorumTracker.watermark
         context.database.setSemiSync(true) { [self] result in
-            // Commits no longer need to wait, because a node was removed meanwhile. The statement that disables semi-sync is already queued.
+            // Commits no longer need to wait, because a node was removed meanwhile. The statement that disables
+            // semi-sync is already queued.
             guard mustGateCommits else { return done(nil) }
             switch result {
             case .success: state = .armed
             case .failure(let error) where !error.lostConnection && context.settings.database.mode == .external:
                 context.log.warning(
-                    "the database can't block commits, so other clients may see a write before a quorum has it", ["why": "\(error)"])
+                    "the database can't block commits, so other clients may see a write before a quorum has it",
+                    ["why": "\(error)"]
+                )
                 state = .afterCommit("\(error)")
-            case .failure(let error): return done("semi-synchronous replication could not be enabled on the database: \(error)")
+            case .failure(let error):
+                return done("semi-synchronous replication could not be enabled on the database: \(error)")
             }
             _ = quorumTracker.masterSynced(to: position)
             let holds = state == .armed
@@ -148,7 +176,8 @@ import Telemetry
     }
 
     private func checkStartupLogReplicated() {
-        guard let startupBinlogEnd, startupBinlogEnd <= quorumTracker.watermark, let done = onStartupLogReplicated else { return }
+        guard let startupBinlogEnd, startupBinlogEnd <= quorumTracker.watermark, let done = onStartupLogReplicated
+        else { return }
         onStartupLogReplicated = nil
         self.startupBinlogEnd = nil
         done(nil)
@@ -156,19 +185,26 @@ import Telemetry
 
     // MARK: Quorum configuration
 
-    /// Sets the nodes whose copies count and how many copies are required. With `always`, commits wait even if only this node counts.
+    /// Sets the nodes whose copies count and how many copies are required. With `always`, commits wait even if only
+    /// this node counts.
     package func configure(voters: Set<NodeID>, copies: Int, always: Bool = false) {
         let wasWanted = mustGateCommits
         gatesEveryCommit = always
         _ = quorumTracker.configure(voters: voters, copies: copies)
         if mustGateCommits != wasWanted {
             context.log.notice(
-                mustGateCommits ? "commits wait for other nodes from now on" : "commits wait for no other node from now on", ["nodes": "\(copies)"])
+                mustGateCommits
+                    ? "commits wait for other nodes from now on" : "commits wait for no other node from now on",
+                ["nodes": "\(copies)"]
+            )
         }
         if mustGateCommits, !wasWanted {
-            // Earlier commits were valid under the previous quorum rule, so they count as replicated. `beginQuorumLimit` reads the position
-            // and sets the limit in one atomic step, because clients keep writing.
-            quorumTracker.assumeCommitted(isDatabaseUp ? context.appliedPosition.beginQuorumLimit() : context.appliedPosition.value)
+            // Earlier commits were valid under the previous quorum rule, so they count as replicated.
+            // `beginQuorumLimit` reads the position and sets the limit in one atomic step, because clients keep
+            // writing.
+            quorumTracker.assumeCommitted(
+                isDatabaseUp ? context.appliedPosition.beginQuorumLimit() : context.appliedPosition.value
+            )
             if isDatabaseUp { enableSemiSyncWhileServing() }
         } else if !mustGateCommits, wasWanted {
             stopGatingCommits()
@@ -193,8 +229,8 @@ import Telemetry
         }
     }
 
-    /// Configures the database again after an external change to its semi-sync or binlog settings. The binlog is read over a new
-    /// connection, because the server may no longer accept acknowledgements on the old one.
+    /// Configures the database again after an external change to its semi-sync or binlog settings. The binlog is read
+    /// over a new connection, because the server may no longer accept acknowledgements on the old one.
     package func reconfigureDatabase() {
         switch state {
         case .arming: return
@@ -209,7 +245,8 @@ import Telemetry
 
     private func stopGatingCommits() {
         context.appliedPosition.quorumLimit = nil
-        // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that were never counted.
+        // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that
+        // were never counted.
         fanout.releaseAllCommits()
         state = .open
         quorumLostSinceMs = nil
@@ -230,9 +267,13 @@ import Telemetry
         if quorumTracker.masterSynced(to: position) { watermarkMoved() }
     }
 
-    package func recordAck(by node: NodeID, to position: Position) { if quorumTracker.acked(by: node, to: position) { watermarkMoved() } }
+    package func recordAck(by node: NodeID, to position: Position) {
+        if quorumTracker.acked(by: node, to: position) { watermarkMoved() }
+    }
 
-    package func recordResume(by node: NodeID, at position: Position) { quorumTracker.replicationResumed(by: node, at: position) }
+    package func recordResume(by node: NodeID, at position: Position) {
+        quorumTracker.replicationResumed(by: node, at: position)
+    }
 
     private func watermarkMoved() {
         onWatermarkMoved?()
@@ -241,7 +282,9 @@ import Telemetry
         if isDatabaseUp { context.appliedPosition.quorumLimit = quorumTracker.watermark }
         fanout.releaseCommits(upTo: quorumTracker.watermark)
         while let first = pendingCommitTimes.first, first.position <= quorumTracker.watermark {
-            context.counters.quorumWaitTimes.add(microseconds: Int((EventLoop.nowNanoseconds() - pendingCommitTimes.removeFirst().sinceNs) / 1000))
+            context.counters.quorumWaitTimes.add(
+                microseconds: Int((EventLoop.nowNanoseconds() - pendingCommitTimes.removeFirst().sinceNs) / 1000)
+            )
         }
         checkStartupLogReplicated()
         onCommitPositionMoved?()
@@ -264,7 +307,9 @@ import Telemetry
         guard mustGateCommits, quorumTracker.isQuorumLost(reachable: reachable) else {
             if let since = quorumLostSinceMs, isQuorumLost {
                 context.log.logAndAudit(
-                    "enough nodes are within reach again", ["nodes": "\(requiredCopies)", "without_writes_ms": "\(EventLoop.nowMs() - since)"])
+                    "enough nodes are within reach again",
+                    ["nodes": "\(requiredCopies)", "without_writes_ms": "\(EventLoop.nowMs() - since)"]
+                )
             }
             quorumLostSinceMs = nil
             isQuorumLossLogged = false
@@ -274,8 +319,10 @@ import Telemetry
         if !isQuorumLossLogged, isQuorumLost {
             isQuorumLossLogged = true
             context.log.logAndAudit(
-                "too few nodes are within reach: writes are refused", ["needed": "\(requiredCopies)", "reachable": "\(reachable.count + 1)"],
-                as: .error)
+                "too few nodes are within reach: writes are refused",
+                ["needed": "\(requiredCopies)", "reachable": "\(reachable.count + 1)"],
+                as: .error
+            )
         }
     }
 
@@ -289,7 +336,10 @@ import Telemetry
         guard isQuorumLost else { return nil }
         return ReplyError(
             .noQuorum,
-            "a write must be on \(requiredCopies) nodes and too few are within reach, so this was not run; .nodes shows which are away\(delegate.readAvailabilityHint)"
+            """
+            a write must be on \(requiredCopies) nodes and too few are within reach, so this was not run; .nodes shows \
+            which are away\(delegate.readAvailabilityHint)
+            """
         )
     }
 
@@ -301,8 +351,11 @@ import Telemetry
         case .armed:
             isQuorumLost
                 ? "closed: too few nodes are within reach"
-                : gatesEveryCommit ? "commits wait until all in sync hold them" : "commits wait until \(requiredCopies) nodes hold them"
-        case .afterCommit(let why): "answers wait until \(requiredCopies) nodes hold the write, but others may see it before: \(why)"
+                : gatesEveryCommit
+                    ? "commits wait until all in sync hold them"
+                    : "commits wait until \(requiredCopies) nodes hold them"
+        case .afterCommit(let why):
+            "answers wait until \(requiredCopies) nodes hold the write, but others may see it before: \(why)"
         }
     }
 }

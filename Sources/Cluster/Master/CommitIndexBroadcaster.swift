@@ -2,8 +2,8 @@ package import ClusterModel
 package import EventLoop
 import Replication
 
-/// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching delay under heavy
-/// load.
+/// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching
+/// delay under heavy load.
 ///
 /// Batching pays off because each broadcast wakes every slave's node and database. It delays no commit on the master.
 @LoopActor package final class CommitIndexBroadcaster: IterationEndWork {
@@ -27,8 +27,12 @@ import Replication
         defer { previousCommitLimit = commitment }
         // The slaves must learn of the limit before they receive any transaction that has to wait for it.
         if case .upTo = commitment, previousCommitLimit == .all { return loopIterationEnded() }
-        guard case .upTo(let position) = commitment, case .upTo(let last)? = previousCommitLimit else { return broadcastAtTurnEnd() }
-        if last < position { commitRate.record(Int(min(position.sequence - last.sequence, 1 << 32)), nowMs: EventLoop.nowMs()) }
+        guard case .upTo(let position) = commitment, case .upTo(let last)? = previousCommitLimit else {
+            return broadcastAtTurnEnd()
+        }
+        if last < position {
+            commitRate.record(Int(min(position.sequence - last.sequence, 1 << 32)), nowMs: EventLoop.nowMs())
+        }
         guard commitRate.perSecond >= Self.batchingCommitsPerSecond else { return broadcastAtTurnEnd() }
         guard batchTimer == nil, !isScheduledAtTurnEnd else { return }
         batchTimer = loop.after(milliseconds: Self.batchingDelayMs) { [weak self] in self?.loopIterationEnded() }

@@ -22,12 +22,16 @@ package struct FailoverCandidates {
     }
 
     /// The best candidate, if it has the wanted series.
-    var bestOfSeries: Member? { best.flatMap { best in slaves.contains { $0.member.id == best.id && hasWantedSeries($0) } ? best : nil } }
+    var bestOfSeries: Member? {
+        best.flatMap { best in slaves.contains { $0.member.id == best.id && hasWantedSeries($0) } ? best : nil }
+    }
 
     /// The voters that report no problem and may take over without an operator, the most up-to-date one first.
     package var healthy: [(id: NodeID, isInPreferredSite: Bool, series: ServerSeries?)] {
-        voters.filter { $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover && !$0.isDifferent }
-            .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite, $0.series ?? series) }
+        voters.filter {
+            $0.state.isReplicating && $0.reportedProblem == nil && !$0.hasManualFailover && !$0.isDifferent
+        }
+        .sorted { $1.isBehind($0) }.map { ($0.member.id, $0.isInPreferredSite, $0.series ?? series) }
     }
 
     /// During a takeover: the best candidate, if it has applied the whole log.
@@ -50,7 +54,8 @@ package struct FailoverCandidates {
         return ReplyError(
             .notReady,
             "node \(id) can't be master now, since it is apply-failed: \(reason). Its .status shows the remedy; "
-                + ".switchover without a node chooses one that can apply")
+                + ".switchover without a node chooses one that can apply"
+        )
     }
 
     /// Returns the switchover target: the node `id`, or the most up-to-date slave if `id` is nil.
@@ -62,14 +67,23 @@ package struct FailoverCandidates {
         }
         guard voters.contains(where: { $0.member.id == id }) else {
             throw ReplyError(
-                .notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
+                .notReady,
+                "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state"
+            )
         }
         if let error = applyFailure(of: id) { throw error }
-        guard !voters.contains(where: { $0.member.id == id && $0.isDifferent }) else { throw Self.differenceError(of: id) }
-        if let series, let new = voters.first(where: { $0.member.id == id })?.series, new > series, let older = bestOfSeries {
+        guard !voters.contains(where: { $0.member.id == id && $0.isDifferent }) else {
+            throw Self.differenceError(of: id)
+        }
+        if let series, let new = voters.first(where: { $0.member.id == id })?.series, new > series,
+            let older = bestOfSeries
+        {
             throw ReplyError(
                 .badRequest,
-                "node \(id) has MariaDB \(new), which node \(older.id) with \(series) may be unable to follow; switch over to node \(older.id), or run ddbnode upgrade"
+                """
+                node \(id) has MariaDB \(new), which node \(older.id) with \(series) may be unable to follow; switch \
+                over to node \(older.id), or run ddbnode upgrade
+                """
             )
         }
         return found
@@ -83,11 +97,16 @@ package struct FailoverCandidates {
             slave.applyFailureReason.map { "; node \(slave.member.id) is apply-failed: \($0)" }
         }
         throw ReplyError(
-            .notReady, "no slave could be master now: none votes, is streaming and can apply\(failures.first ?? "")")
+            .notReady,
+            "no slave could be master now: none votes, is streaming and can apply\(failures.first ?? "")"
+        )
     }
 
     private static func differenceError(of id: NodeID) -> ReplyError {
-        ReplyError(.notReady, "node \(id) can't be master now, since it differs from this one; run .rebuild on it, and see .status")
+        ReplyError(
+            .notReady,
+            "node \(id) can't be master now, since it differs from this one; run .rebuild on it, and see .status"
+        )
     }
 
     private var voters: [SlaveSummary] {
@@ -98,8 +117,9 @@ package struct FailoverCandidates {
 
     /// A slave of another series is the last resort.
     private func mostUpToDate(of slaves: [SlaveSummary]) -> Member? {
-        (slaves.contains(where: hasWantedSeries) ? slaves.filter(hasWantedSeries) : slaves).max { $0.isBehind($1) }.flatMap {
-            memberSet.member($0.member.id)
-        }
+        (slaves.contains(where: hasWantedSeries) ? slaves.filter(hasWantedSeries) : slaves).max { $0.isBehind($1) }
+            .flatMap {
+                memberSet.member($0.member.id)
+            }
     }
 }

@@ -8,13 +8,15 @@ import NodeLogging
 import PeerProtocol
 import PeerTransport
 
-/// Tracks the in-sync set, the data nodes that must hold every write in a cluster with a witness, and has the witness store that set.
+/// Tracks the in-sync set, the data nodes that must hold every write in a cluster with a witness, and has the witness
+/// store that set.
 @LoopActor package final class InSyncTracker {
     private unowned let master: MasterRole
     /// Nil if there is no witness, or until commits are certain to wait for all data nodes.
     private var inSyncSet: InSyncSet?
     private var isAwaitingWitness = false
-    /// Whether the witness has not confirmed its record since it connected. Its machine may have returned to a snapshot with an earlier one.
+    /// Whether the witness has not confirmed its record since it connected. Its machine may have returned to a snapshot
+    /// with an earlier one.
     private var mayWitnessLackRecord: Bool = false
     private var isReadingPosition = false
     /// The loop time at which each data node with a matching log was last heard from.
@@ -27,10 +29,14 @@ import PeerTransport
     private var context: NodeContext { master.context }
     private var memberSet: MemberSet { master.membershipDriver.memberSet }
 
-    /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the number.
-    package var requiredNodes: [NodeID]? { inSyncSet?.requiredNodes ?? (memberSet.witness == nil ? nil : memberSet.dataVoters) }
+    /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the
+    /// number.
+    package var requiredNodes: [NodeID]? {
+        inSyncSet?.requiredNodes ?? (memberSet.witness == nil ? nil : memberSet.dataVoters)
+    }
 
-    /// Whether the witness is connected, so that an unreachable node will soon leave the in-sync set and stop blocking writes.
+    /// Whether the witness is connected, so that an unreachable node will soon leave the in-sync set and stop blocking
+    /// writes.
     var canDropUnreachableNodes: Bool {
         guard inSyncSet != nil, let witness = memberSet.witness else { return false }
         return master.slaves.contains { $0.member?.id == witness && $0.hasMatchingLog }
@@ -46,16 +52,19 @@ import PeerTransport
 
     // MARK: Starting and stopping
 
-    /// Starts tracking after an election. Nothing commits in the new epoch until all required nodes have `marker`, its first log entry.
+    /// Starts tracking after an election. Nothing commits in the new epoch until all required nodes have `marker`, its
+    /// first log entry.
     package func begin(marker: GTID) {
         guard memberSet.witness != nil else { return }
         inSyncSet = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), memberSet: memberSet)
     }
 
-    /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they must first reach
-    /// the whole in-sync set.
+    /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they
+    /// must first reach the whole in-sync set.
     private func beginWhenCommitsWait() {
-        guard let witness = memberSet.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else {
+        guard let witness = memberSet.witness, master.statementRole == .master, master.commitGate.isGatingCommits,
+            !isReadingPosition
+        else {
             return
         }
         // A witness that has not stored the member list could not vote.
@@ -64,10 +73,15 @@ import PeerTransport
         context.database.readPositions { [weak self, scope = master.scope] result in
             guard let self, !scope.hasEnded else { return }
             self.isReadingPosition = false
-            guard self.isLeading, self.inSyncSet == nil, self.memberSet.witness != nil, self.master.commitGate.isGatingCommits,
-                let end = try? result.get().binlogEnd
+            guard self.isLeading, self.inSyncSet == nil, self.memberSet.witness != nil,
+                self.master.commitGate.isGatingCommits, let end = try? result.get().binlogEnd
             else { return }
-            self.inSyncSet = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, memberSet: self.memberSet)
+            self.inSyncSet = InSyncSet(
+                own: self.context.id,
+                epoch: self.master.epoch,
+                begun: end,
+                memberSet: self.memberSet
+            )
             self.updateInSyncSet()
         }
     }
@@ -76,7 +90,9 @@ import PeerTransport
     func membersChanged() {
         guard inSyncSet != nil, memberSet.witness == nil else { return }
         inSyncSet?.witnessRemoved()
-        guard inSyncSet?.canBeDropped(installedBy: master.membershipDriver.nodesWithCurrentList) ?? false else { return }
+        guard inSyncSet?.canBeDropped(installedBy: master.membershipDriver.nodesWithCurrentList) ?? false else {
+            return
+        }
         inSyncSet = nil
         master.membershipDriver.markOldListsUnableToElect()
         master.configureGate()
@@ -91,7 +107,11 @@ import PeerTransport
         guard inSyncSet != nil else { return beginWhenCommitsWait() }
         perform(
             inSyncSet?.proposeMembers(
-                responsiveNodes(), quorum: master.commitGate.quorumTracker, listHolders: master.membershipDriver.nodesWithCurrentList) ?? [])
+                responsiveNodes(),
+                quorum: master.commitGate.quorumTracker,
+                listHolders: master.membershipDriver.nodesWithCurrentList
+            ) ?? []
+        )
         // Resend the request, in case it was not answered.
         sendRecordToWitness()
     }
@@ -110,7 +130,10 @@ import PeerTransport
             switch action {
             case .requireCopiesOn: master.configureGate()
             case .storeOnWitness(let record):
-                context.log.notice("asking the witness to record the in-sync set", ["nodes": record.members.map { "\($0)" }.joined(separator: ",")])
+                context.log.notice(
+                    "asking the witness to record the in-sync set",
+                    ["nodes": record.members.map { "\($0)" }.joined(separator: ",")]
+                )
                 sendRecordToWitness()
             }
         }
@@ -126,7 +149,8 @@ import PeerTransport
         guard !isAwaitingWitness, let record, let witness = memberSet.witness else { return }
         isAwaitingWitness = true
         mayWitnessLackRecord = false
-        delegate.elections.sendRequest(witness, .storeInSyncRecord(record)) { [weak self, scope = master.scope] replies in
+        delegate.elections.sendRequest(witness, .storeInSyncRecord(record)) {
+            [weak self, scope = master.scope] replies in
             guard let self, !scope.hasEnded else { return }
             self.isAwaitingWitness = false
             if replies?.inSyncRecord != record { self.mayWitnessLackRecord = true }

@@ -4,7 +4,8 @@ import NodeConfig
 package import NodeCore
 import Replication
 
-/// Flow control for a slave's link: limits the log bytes in flight, so that urgent frames such as heartbeats are not delayed.
+/// Flow control for a slave's link: limits the log bytes in flight, so that urgent frames such as heartbeats are not
+/// delayed.
 @LoopActor package final class LogFlowControl {
     private let channel: Channel
     private var window: FlowControlWindow
@@ -14,8 +15,12 @@ import Replication
 
     package init(_ context: NodeContext, _ channel: Channel) {
         self.channel = channel
-        // Aim for a delay of one heartbeat interval, a fifth of the election timeout, so that heartbeats are answered in time.
-        window = FlowControlWindow(goalMs: context.settings.failover.electionTimeoutMs / 5, bytesMax: context.settings.replication.sendBufferBytes)
+        // Aim for a delay of one heartbeat interval, a fifth of the election timeout, so that heartbeats are answered
+        // in time.
+        window = FlowControlWindow(
+            goalMs: context.settings.failover.electionTimeoutMs / 5,
+            bytesMax: context.settings.replication.sendBufferBytes
+        )
     }
 
     /// Whether the producer must stop writing until the slave acknowledges more bytes.
@@ -45,7 +50,8 @@ import Replication
     /// Records the total bytes that the slave has consumed. Returns false if that total is impossible.
     package func recordConsumedBytes(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
 
-    /// Sends the queued frames if there is room. Returns true if this emptied the queue, so that the producer may continue.
+    /// Sends the queued frames if there is room. Returns true if this emptied the queue, so that the producer may
+    /// continue.
     package func resumeSending() -> Bool {
         guard isFull, !isSending else { return false }
         sendWithinWindow()

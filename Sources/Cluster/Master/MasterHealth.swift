@@ -19,7 +19,8 @@ struct MasterHealth {
         if let witness = nodes.first(where: { $0.role == .witness && $0.state == .away }) {
             return .problem(
                 "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: "
-                    + "if a slave fails now, writes wait for it.")
+                    + "if a slave fails now, writes wait for it."
+            )
         }
         let problems: [String] = all.compactMap(problem(of:))
         guard problems.isEmpty, reports.isEmpty else {

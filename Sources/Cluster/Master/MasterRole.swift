@@ -15,7 +15,8 @@ package import Slave
 import Snapshots
 import SystemIO
 
-/// The leader's role: admits slaves, ships the log and heartbeats to them, and serves clients once the database has applied the whole log.
+/// The leader's role: admits slaves, ships the log and heartbeats to them, and serves clients once the database has
+/// applied the whole log.
 @LoopActor package final class MasterRole: ActiveRole {
     private static let slaveLinksMax = 256
 
@@ -53,7 +54,8 @@ import SystemIO
     private let positionPoll: PositionPoll
     let scope: RoleScope
 
-    /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
+    /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a
+    ///   master's.
     ///
     /// Returns nil if the epoch numbers are exhausted.
     package init?(_ host: any MasterDelegate, epoch: Epoch, takingOver replica: Replica?) {
@@ -71,7 +73,11 @@ import SystemIO
         membershipDriver = MembershipDriver(host, commitGate)
         shipping = ShippingSchedule(context.loop, fanout)
         readIndexRounds = ReadIndexRounds(context.loop) { context.settings.replication.ackTimeoutMs }
-        positionPoll = PositionPoll(context.database, as: .master, idleMs: min(500, context.settings.replication.heartbeatMs))
+        positionPoll = PositionPoll(
+            context.database,
+            as: .master,
+            idleMs: min(500, context.settings.replication.heartbeatMs)
+        )
         if let replica, let (machine, actions) = begun {
             takeover = TakeoverDriver(self, machine, actions, replica)
             inheritedLogEnd = Position(machine.epochMarker)
@@ -79,14 +85,20 @@ import SystemIO
         }
         commitGate.onCommitPositionMoved = { [weak self] in self?.commitLimitMoved() }
         commitGate.onWatermarkMoved = { [weak self] in self?.takeover?.watermarkMoved() }
-        membershipDriver.connectedNodes = { [weak self] in Set(self?.slaves.filter(\.isReceiving).compactMap { $0.member?.id } ?? []) }
+        membershipDriver.connectedNodes = { [weak self] in
+            Set(self?.slaves.filter(\.isReceiving).compactMap { $0.member?.id } ?? [])
+        }
         membershipDriver.isWritable = { [weak self] in self?.takeover == nil }
         membershipDriver.onListChanged = { [weak self] in self?.membersChanged() }
-        readIndexRounds.acknowledgedPosition = { [commitGate] in max(commitGate.commitPosition, context.appliedPosition.value) }
+        readIndexRounds.acknowledgedPosition = { [commitGate] in
+            max(commitGate.commitPosition, context.appliedPosition.value)
+        }
         readIndexRounds.newestConfirmedRound = { [weak self] in self?.newestConfirmedRound ?? 0 }
         readIndexRounds.sendHeartbeat = { [weak self] in self?.sendHeartbeats() }
         shipping.commitListeners = { [weak self] in self?.slaves.filter { !$0.isWitness } ?? [] }
-        throttle.electableSlaves = { [weak self] in context.hasAutomaticFailover ? self?.candidates.electable ?? [:] : [:] }
+        throttle.electableSlaves = { [weak self] in
+            context.hasAutomaticFailover ? self?.candidates.electable ?? [:] : [:]
+        }
     }
 
     /// Starts the role. Call after the node has made it the active role.
@@ -121,7 +133,10 @@ import SystemIO
         if let counted = inSyncTracker.requiredNodes {
             commitGate.configure(voters: Set(counted), copies: counted.count, always: true)
         } else {
-            commitGate.configure(voters: Set(membershipDriver.memberSet.dataVoters).union([context.id]), copies: membershipDriver.requiredCopies)
+            commitGate.configure(
+                voters: Set(membershipDriver.memberSet.dataVoters).union([context.id]),
+                copies: membershipDriver.requiredCopies
+            )
         }
         // The new configuration may not need the unreachable nodes, in which case the quorum is no longer lost.
         if commitGate.isQuorumUnreachable { checkQuorumReachable() }
@@ -154,10 +169,14 @@ import SystemIO
 
     /// Deletes the journal's files once no slave reads them.
     private func retireJournal() {
-        guard let journal = journalAfterTakeover, !slaves.contains(where: { $0.feed?.usesJournal ?? false }) else { return }
+        guard let journal = journalAfterTakeover, !slaves.contains(where: { $0.feed?.usesJournal ?? false }) else {
+            return
+        }
         journalAfterTakeover = nil
         journal.startOver(after: journal.writtenPosition, history: journal.history) { [context] problem in
-            if let problem { context.log.warning("the journal's old files could not be removed", ["error": "\(problem)"]) }
+            if let problem {
+                context.log.warning("the journal's old files could not be removed", ["error": "\(problem)"])
+            }
         }
     }
 
@@ -175,12 +194,19 @@ import SystemIO
         }
     }
 
-    private func databaseIsUp(at position: Position, _ lastByWriter: [GTID], _ done: @escaping @LoopActor (String?) -> Void) {
+    private func databaseIsUp(
+        at position: Position,
+        _ lastByWriter: [GTID],
+        _ done: @escaping @LoopActor (String?) -> Void
+    ) {
         if inheritedLogEnd == nil, let writer = WriterID(epoch: epoch, node: context.id) {
-            do throws(SystemError) { try revertGuard.resume(after: position, as: writer, peerLogEnds: peerLogEnds) } catch { return done("\(error)") }
+            do throws(SystemError) {
+                try revertGuard.resume(after: position, as: writer, peerLogEnds: peerLogEnds)
+            } catch { return done("\(error)") }
         }
         inheritedLogEnd = inheritedLogEnd ?? position
-        logHistory = LogHistory(state: lastByWriter.filter { $0.serverID < WriterID.firstNonMasterServerID }).ledByWriter(by: delegate.serverID)
+        logHistory = LogHistory(state: lastByWriter.filter { $0.serverID < WriterID.firstNonMasterServerID })
+            .ledByWriter(by: delegate.serverID)
         context.database.configureAsMaster(serverID: delegate.serverID) { [weak self] result in
             guard let self else { return }
             switch result {
@@ -238,8 +264,11 @@ import SystemIO
         do {
             let slave = try SenderDriver(self, channel)
             slaves.append(slave)
-            delegate.preAuthLimiter.register(slave, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax)
-            {
+            delegate.preAuthLimiter.register(
+                slave,
+                of: PeerHost(of: channel.descriptor),
+                slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax
+            ) {
                 [weak slave] _ in
                 slave?.close("it did not authenticate in time")
             }
@@ -262,25 +291,35 @@ import SystemIO
     package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<Member, ReplyError>) -> Void) {
         let found: Member
         do throws(ReplyError) { found = try membershipDriver.remove(id) } catch { return done(.failure(error)) }
-        context.log.logAndAudit("a node was removed from the cluster", ["node": "\(id)", "address": "\(found.address)"])
+        context.log.logAndAudit(
+            "a node was removed from the cluster",
+            ["node": "\(id)", "address": "\(found.address)"]
+        )
         for slave in slaves where slave.member?.id == id {
-            slave.refuseAsRemoved("node \(id) was removed from this cluster; to join again it needs an empty data directory")
+            slave.refuseAsRemoved(
+                "node \(id) was removed from this cluster; to join again it needs an empty data directory"
+            )
         }
         progress.removed(id)
-        membershipDriver.whenListCommitted { done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id))) }
+        membershipDriver.whenListCommitted {
+            done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id)))
+        }
     }
 
     /// A higher `replication.acks` must apply before an operator is told so.
     package func settingsReloaded() { if !scope.hasEnded { membershipDriver.reviewAcks() } }
 
     /// Gives or takes a vote. Calls `done` when any future master will have the change.
-    package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
+    package func setVote(of id: NodeID, to votes: Bool, _ done: @escaping @LoopActor (ReplyError?) -> Void)
+        throws(ReplyError)
+    {
         let before: Member? = membershipDriver.memberSet.member(id)
         try membershipDriver.setVote(of: id, to: votes)
         if let before, before.kind == .voter, !votes {
             context.log.logAndAudit("a node has given up its vote", ["node": "\(id)", "address": "\(before.address)"])
         }
-        let message: String = "this master has changed the vote of node \(id), but too few nodes have that on disk yet; check .status"
+        let message: String =
+            "this master has changed the vote of node \(id), but too few nodes have that on disk yet; check .status"
         membershipDriver.whenListCommitted { done($0 ? nil : ReplyError(.noQuorum, message)) }
     }
 
@@ -302,14 +341,19 @@ import SystemIO
             delegate.elections.announceLeadership(to: member.id)
             let silentMs = EventLoop.nowMs() - (progress.lastHeardMs(of: member.id) ?? membershipDriver.beganMs)
             guard silentMs > context.settings.replication.peerTimeoutMs,
-                let successor = StaleMembers(memberSet: membershipDriver.memberSet, slaves: summaries).replacement(for: member)
+                let successor = StaleMembers(memberSet: membershipDriver.memberSet, slaves: summaries).replacement(
+                    for: member
+                )
             else { continue }
             remove(member.id) { [log = context.log] result in
                 switch result {
                 case .success:
                     log.logAndAudit(
-                        "a node took the place of another, whose data folder is gone", ["gone": "\(member.id)", "node": "\(successor.id)"])
-                case .failure(let error): log.info("a stale member can't be removed yet", ["node": "\(member.id)", "why": error.messageText])
+                        "a node took the place of another, whose data folder is gone",
+                        ["gone": "\(member.id)", "node": "\(successor.id)"]
+                    )
+                case .failure(let error):
+                    log.info("a stale member can't be removed yet", ["node": "\(member.id)", "why": error.messageText])
                 }
             }
         }
@@ -319,23 +363,36 @@ import SystemIO
 
     private func scheduleHeartbeat() {
         // Send often enough that one late heartbeat does not trigger an election.
-        let milliseconds = min(context.settings.replication.heartbeatMs, context.settings.failover.electionTimeoutMs / 5)
+        let milliseconds = min(
+            context.settings.replication.heartbeatMs,
+            context.settings.failover.electionTimeoutMs / 5
+        )
         scope.after(milliseconds: milliseconds) { [self] in heartbeatTimerFired() }
     }
 
     private func heartbeatTimerFired() {
         // A former leader must not send heartbeats.
         guard !scope.hasEnded else { return }
-        for commit in context.appliedPosition.drainSampledCommits() { lagTracker.recordMasterPosition(commit.position, nowMs: commit.atMs) }
-        // Also sample the current position, because writes made directly on the database are missing from the commits above.
+        for commit in context.appliedPosition.drainSampledCommits() {
+            lagTracker.recordMasterPosition(commit.position, nowMs: commit.atMs)
+        }
+        // Also sample the current position, because writes made directly on the database are missing from the commits
+        // above.
         lagTracker.recordMasterPosition(advertisedPosition, nowMs: EventLoop.nowMs())
-        // Discard old commit times only if all slaves are connected. An unreachable slave's lag is computed from them when it returns.
+        // Discard old commit times only if all slaves are connected. An unreachable slave's lag is computed from them
+        // when it returns.
         if !nodes().contains(where: { $0.role == .slave && $0.state == .away }) {
-            lagTracker.discardSamples(byAll: slaves.filter { !$0.isWitness }.map(\.lastAck.applied).min() ?? advertisedPosition)
+            lagTracker.discardSamples(
+                byAll: slaves.filter { !$0.isWitness }.map(\.lastAck.applied).min() ?? advertisedPosition
+            )
         }
         checkQuorumReachable()
         inSyncTracker.updateInSyncSet()
-        var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
+        var profile = NodeProfile(
+            layout: context.clusterWideServerSettings,
+            problem: delegate.clusterProblem,
+            clusterVersion: clusterVersion
+        )
         profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
         profile.verification = delegate.verificationText
         (profile.series, profile.slaveSeries) = (context.database.series, slaves.profiles.compactMapValues(\.series))
@@ -354,13 +411,22 @@ import SystemIO
     }
 
     private func reviewVotes() {
-        for slave in slaves where slave.wantsVote == false { if let id = slave.member?.id { membershipDriver.demoteVoter(id) } }
-        for id in membershipDriver.memberSet.policy.nonVoters where context.clusterConfiguration[NodeEntry.votes.key(of: id)] == "false" {
-            // The slave's own file overrides the operator's command.
-            if slaves.contains(where: { $0.member?.id == id && $0.wantsVote == true }) { try? membershipDriver.setVote(of: id, to: true) }
+        for slave in slaves where slave.wantsVote == false {
+            if let id = slave.member?.id { membershipDriver.demoteVoter(id) }
         }
-        let responsive: [SenderDriver] = slaves.filter { $0.lastSeenMs(nowMs: EventLoop.nowMs()) <= context.settings.failover.electionTimeoutMs }
-        let candidates: [NodeID] = responsive.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap { $0.member?.id }
+        for id in membershipDriver.memberSet.policy.nonVoters
+        where context.clusterConfiguration[NodeEntry.votes.key(of: id)] == "false" {
+            // The slave's own file overrides the operator's command.
+            if slaves.contains(where: { $0.member?.id == id && $0.wantsVote == true }) {
+                try? membershipDriver.setVote(of: id, to: true)
+            }
+        }
+        let responsive: [SenderDriver] = slaves.filter {
+            $0.lastSeenMs(nowMs: EventLoop.nowMs()) <= context.settings.failover.electionTimeoutMs
+        }
+        let candidates: [NodeID] = responsive.filter { $0.hasMatchingLog && $0.wantsVote != false }.compactMap {
+            $0.member?.id
+        }
         if membershipDriver.countsAbandonedLearner(candidates: Set(candidates)) { configureGate() }
     }
 
@@ -372,14 +438,17 @@ import SystemIO
 
     /// The newest heartbeat that a majority, including this node, has responded to.
     private var newestConfirmedRound: UInt64 {
-        membershipDriver.memberSet.newestMajorityHeartbeat(to: context.id, sent: readIndexRounds.currentRound) { voter in
+        membershipDriver.memberSet.newestMajorityHeartbeat(to: context.id, sent: readIndexRounds.currentRound) {
+            voter in
             slaves.first { $0.member?.id == voter }?.lastAck.lastHeartbeatNumber ?? 0
         }
     }
 
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         // Refuse during a takeover: the database may still lack writes that earlier masters acknowledged.
-        guard takeover == nil else { return done(.failure(ReplyError(.masterUnreachable, "the new master takes over; try again shortly"))) }
+        guard takeover == nil else {
+            return done(.failure(ReplyError(.masterUnreachable, "the new master takes over; try again shortly")))
+        }
         readIndexRounds.confirmLeadership(done)
     }
 
@@ -388,7 +457,8 @@ import SystemIO
     /// Handles a slave's progress report. `before` is its previous report.
     package func handleProgressReport(_ slave: SenderDriver, since before: Frame.Ack) {
         guard let member = slave.member, context.membership.list.contains(member) else { return }
-        // Count the heartbeat response even if the slave is taking a snapshot, because it still confirms this node's leadership.
+        // Count the heartbeat response even if the slave is taking a snapshot, because it still confirms this node's
+        // leadership.
         if slave.lastAck.lastHeartbeatNumber != before.lastHeartbeatNumber {
             if let sent = readIndexRounds.sentMs(ofRound: slave.lastAck.lastHeartbeatNumber) {
                 delegate.elections.recordHeartbeatReply(from: member.id, sentMs: sent)
@@ -402,10 +472,11 @@ import SystemIO
         if slave.hasMatchingLog { countAcknowledgement(slave, member.id) }
     }
 
-    /// - Parameter bytes: what the slave has received since its acknowledged position last changed, or since its link began.
+    /// - Parameter bytes: what the slave has received since its acknowledged position last changed, or since its link
+    ///   began.
     func recordShipping(to slave: SenderDriver, bytes: UInt64) {
-        guard let member = slave.member, membershipDriver.memberSet.member(member.id)?.kind == .voter, !commitGate.isQuorumLost,
-            progress.shipped(bytes, after: slave.lastAck.received, to: member.id)
+        guard let member = slave.member, membershipDriver.memberSet.member(member.id)?.kind == .voter,
+            !commitGate.isQuorumLost, progress.shipped(bytes, after: slave.lastAck.received, to: member.id)
         else { return }
         context.appliedPosition.recordQuorumProgress()
     }
@@ -413,7 +484,9 @@ import SystemIO
     private func checkQuorumReachable() {
         commitGate.checkQuorumLoss(
             reachable: inSyncTracker.canDropUnreachableNodes
-                ? Set(membershipDriver.memberSet.dataVoters) : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id }))
+                ? Set(membershipDriver.memberSet.dataVoters)
+                : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id })
+        )
     }
 
     /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
@@ -422,35 +495,52 @@ import SystemIO
         // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
         if commitGate.isQuorumUnreachable { checkQuorumReachable() }
         commitGate.recordAck(by: id, to: slave.lastAck.received)
-        guard membershipDriver.memberSet.member(id)?.kind == .learner else { return shipping.pacer.recordAck(by: id, to: slave.lastAck.received) }
+        guard membershipDriver.memberSet.member(id)?.kind == .learner else {
+            return shipping.pacer.recordAck(by: id, to: slave.lastAck.received)
+        }
         guard slave.wantsVote == true, !membershipDriver.memberSet.policy.nonVoters.contains(id) else { return }
         let verdict: CatchUpRounds.Verdict = slave.catchUpRounds.recordAck(
-            received: slave.lastAck.received, committed: max(commitGate.quorumWatermark, advertisedPosition), nowMs: EventLoop.nowMs(),
-            limitMs: context.settings.failover.electionTimeoutMs)
+            received: slave.lastAck.received,
+            committed: max(commitGate.quorumWatermark, advertisedPosition),
+            nowMs: EventLoop.nowMs(),
+            limitMs: context.settings.failover.electionTimeoutMs
+        )
         switch verdict {
         case .behind: return
         case .caughtUp: membershipDriver.promoteLearner(id)
-        case .tooSlow: context.log.info("a node can't vote yet", ["node": "\(id)", "why": "it stays more than failover.electionTimeoutMs behind"])
+        case .tooSlow:
+            context.log.info(
+                "a node can't vote yet",
+                ["node": "\(id)", "why": "it stays more than failover.electionTimeoutMs behind"]
+            )
         }
     }
 
     private func commitLimitMoved() { shipping.commitLimitMoved(to: commitGate.commitLimit) }
 
     /// Whether commits do not need this slave at present, because enough others are faster.
-    func isSpare(_ id: NodeID) -> Bool { commitGate.mustGateCommits && shipping.pacer.isSpare(id, needing: commitGate.requiredCopies - 1) }
+    func isSpare(_ id: NodeID) -> Bool {
+        commitGate.mustGateCommits && shipping.pacer.isSpare(id, needing: commitGate.requiredCopies - 1)
+    }
 
     package var writeRefusal: ReplyError? {
         commitGate.quorumLossError ?? revertProblem.map { ReplyError(.notReady, "this was not run, because \($0)") }
     }
 
     private var revertProblem: String? {
-        revertGuard.problem(rebuilding: Set(slaves.filter { $0.lastAck.state == .takingSnapshot }.compactMap { $0.member?.id }))
+        revertGuard.problem(
+            rebuilding: Set(slaves.filter { $0.lastAck.state == .takingSnapshot }.compactMap { $0.member?.id })
+        )
     }
 
     var currentHeartbeat: Frame.Heartbeat {
         Frame.Heartbeat(
-            position: advertisedPosition, committed: commitGate.commitLimit, number: readIndexRounds.currentRound, clockMs: WallClock.unixTimeMs(),
-            nodes: nodes())
+            position: advertisedPosition,
+            committed: commitGate.commitLimit,
+            number: readIndexRounds.currentRound,
+            clockMs: WallClock.unixTimeMs(),
+            nodes: nodes()
+        )
     }
 
     // MARK: Successors
@@ -459,8 +549,12 @@ import SystemIO
 
     package var candidates: FailoverCandidates {
         FailoverCandidates(
-            master: context.id, memberSet: membershipDriver.memberSet, slaves: summaries,
-            takeoverEnd: takeover.map { Position($0.epochMarker) }, series: takeover?.wantedSeries ?? context.database.series)
+            master: context.id,
+            memberSet: membershipDriver.memberSet,
+            slaves: summaries,
+            takeoverEnd: takeover.map { Position($0.epochMarker) },
+            series: takeover?.wantedSeries ?? context.database.series
+        )
     }
 
     /// A slave that has applied the whole log, while this node's own database is still applying it.
@@ -468,7 +562,9 @@ import SystemIO
 
     /// Whether slave `id` has the whole log on disk and has applied it.
     package func isFullyCaughtUp(_ id: NodeID) -> Bool {
-        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.hasMatchingLog, hasNoPendingCommits else { return false }
+        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.hasMatchingLog, hasNoPendingCommits else {
+            return false
+        }
         return slave.lastAck.received >= logEnd && slave.lastAck.applied >= logEnd
     }
 
@@ -476,16 +572,23 @@ import SystemIO
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .master, address: context.advertisedAddress,
+            id: context.id,
+            role: .master,
+            address: context.advertisedAddress,
             state: takeover?.state ?? (delegate.notReady == nil ? .serving : .starting),
-            received: advertisedPosition, applied: context.appliedPosition.value, lagMs: 0, lastSeenMs: 0)
+            received: advertisedPosition,
+            applied: context.appliedPosition.value,
+            lagMs: 0,
+            lastSeenMs: 0
+        )
         let connected = slaves.compactMap { $0.status(master: advertisedPosition, lag: &lagTracker) }
         let absent = membershipDriver.otherMembers.filter { member in !connected.contains { $0.id == member.id } }
         let away = absent.map { progress.status(ofAbsent: $0, nowMs: EventLoop.nowMs()) }
         return ([own] + connected + away).sorted { $0.id < $1.id }
     }
 
-    /// The newest protocol version that every member is known to speak. A member that is not connected may run any release.
+    /// The newest protocol version that every member is known to speak. A member that is not connected may run any
+    /// release.
     package var clusterVersion: ProtocolVersion {
         let versions = membershipDriver.otherMembers.map { member in
             slaves.first { $0.member?.id == member.id }?.slaveProtocolVersion ?? .oldestSupported
@@ -495,43 +598,63 @@ import SystemIO
 
     package var statusFields: [StatusField] {
         var fields = [
-            StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition), StatusField("applied", advertisedPosition),
-            StatusField("replication.acks", acksDescription), StatusField("commits", commitGate.stateDescription),
+            StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition),
+            StatusField("applied", advertisedPosition), StatusField("replication.acks", acksDescription),
+            StatusField("commits", commitGate.stateDescription),
             StatusField("in_sync", inSyncTracker.inSyncDescription),
             StatusField("slaves.connected", slaves.count { !$0.isWitness }),
         ]
         for slave in nodes() where slave.role == .slave {
-            let progress = "received=\(slave.receivedPosition) applied=\(slave.appliedPosition) lag_ms=\(slave.lagMs.map(String.init) ?? "-")"
+            let progress =
+                """
+                received=\(slave.receivedPosition) applied=\(slave.appliedPosition) \
+                lag_ms=\(slave.lagMs.map(String.init) ?? "-")
+                """
             fields.append(StatusField("slave.\(slave.id)", "state=\(slave.state) \(progress) address=\(slave.address)"))
         }
         fields += throttle.statusFields
         let purge = context.replicationLog.binlogPurge
         fields += purge.statusFields
         let left = otherDataNodes.filter { progress.received(by: $0.id) < purge.logStartsAfter ?? .start }
-        if !left.isEmpty { fields.append(StatusField("binlog.too_short_for", left.map { "\($0.id)" }.joined(separator: ","))) }
+        if !left.isEmpty {
+            fields.append(StatusField("binlog.too_short_for", left.map { "\($0.id)" }.joined(separator: ",")))
+        }
         return fields + delegate.snapshots.statusFields
     }
 
     private var acksDescription: String {
         let voters = max(1, membershipDriver.memberSet.dataVoters.count)
         if inSyncTracker.requiredNodes != nil { return "all in sync: the witness knows who that is" }
-        return commitGate.mustGateCommits ? "\(commitGate.requiredCopies - 1), with the master \(commitGate.requiredCopies) of \(voters) nodes" : "0"
+        return commitGate.mustGateCommits
+            ? "\(commitGate.requiredCopies - 1), with the master \(commitGate.requiredCopies) of \(voters) nodes" : "0"
     }
 
     package var health: Health {
         if let problem = takeover?.healthMessage ?? commitGate.blockedMessage { return .problem(problem) }
         if let revertProblem { return .problem("Writes are refused, because \(revertProblem).") }
         guard !commitGate.isQuorumLost else {
-            return .problem("This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach.")
+            return .problem(
+                """
+                This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within \
+                reach.
+                """
+            )
         }
-        return MasterHealth(nodes: nodes(), memberSet: membershipDriver.memberSet, slaves: summaries, localProblem: delegate.localProblem)
-            .health
+        return MasterHealth(
+            nodes: nodes(),
+            memberSet: membershipDriver.memberSet,
+            slaves: summaries,
+            localProblem: delegate.localProblem
+        )
+        .health
     }
 
     // MARK: Positions
 
     /// The end of the log that the slaves should have.
-    package var advertisedPosition: Position { takeover.map { Position($0.epochMarker) } ?? context.appliedPosition.value }
+    package var advertisedPosition: Position {
+        takeover.map { Position($0.epochMarker) } ?? context.appliedPosition.value
+    }
     /// Whether no commit is still waiting for other nodes, so that `logEnd` covers every write.
     package var hasNoPendingCommits: Bool { !commitGate.mustGateCommits || commitGate.quorumWatermark >= logEnd }
     /// The end of this node's log, which a successor must reach.
@@ -546,7 +669,9 @@ import SystemIO
         commitGate.close()
         delegate.transactionIDs.stopMaintenance()
         delegate.snapshots.abortAllTransfers("the donor is no longer master")
-        for slave in slaves { slave.close(context.isStopping ? "this node is stopping" : "this node is no longer master") }
+        for slave in slaves {
+            slave.close(context.isStopping ? "this node is stopping" : "this node is no longer master")
+        }
         fanout.close()
     }
 }

@@ -26,8 +26,14 @@ struct MemberProgress {
 
     func status(ofAbsent member: Member, nowMs: Int) -> NodeStatus {
         NodeStatus(
-            id: member.id, role: member.kind == .witness ? .witness : .slave, address: member.address.description,
-            state: .away, received: .start, applied: .start, lagMs: nil,
-            lastSeenMs: heardMs[member.id].map { nowMs - $0 })
+            id: member.id,
+            role: member.kind == .witness ? .witness : .slave,
+            address: member.address.description,
+            state: .away,
+            received: .start,
+            applied: .start,
+            lagMs: nil,
+            lastSeenMs: heardMs[member.id].map { nowMs - $0 }
+        )
     }
 }

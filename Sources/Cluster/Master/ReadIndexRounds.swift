@@ -2,8 +2,8 @@ package import ClusterModel
 import Consensus
 package import EventLoop
 
-/// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read arrived. Concurrent
-/// reads share one heartbeat.
+/// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read
+/// arrived. Concurrent reads share one heartbeat.
 @LoopActor package final class ReadIndexRounds: IterationEndWork {
     private struct Waiter {
         /// The acknowledged position when the read arrived.
@@ -45,10 +45,13 @@ package import EventLoop
     /// Returns the time at which a recent heartbeat was sent.
     func sentMs(ofRound round: UInt64) -> Int? { beganMs[round] }
 
-    /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when the read arrived.
+    /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when
+    /// the read arrived.
     package func confirmLeadership(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         guard waiters.count < Self.waitersMax else {
-            return done(.failure(ReplyError(.noQuorum, "too many reads are waiting for leadership confirmation; try again")))
+            return done(
+                .failure(ReplyError(.noQuorum, "too many reads are waiting for leadership confirmation; try again"))
+            )
         }
         waiters.enqueue(Waiter(position: acknowledgedPosition(), dueMs: EventLoop.nowMs() + timeoutMs(), done: done))
         if timeoutTimer == nil { scheduleTimeoutCheck() }
@@ -72,7 +75,14 @@ package import EventLoop
     /// Fails all waiting reads because this node is no longer the leader.
     package func close() {
         for waiter in waiters.dequeue(while: { _ in true }) {
-            waiter.done(.failure(ReplyError(.masterUnreachable, "this node is no longer master, so nothing was read; try again shortly")))
+            waiter.done(
+                .failure(
+                    ReplyError(
+                        .masterUnreachable,
+                        "this node is no longer master, so nothing was read; try again shortly"
+                    )
+                )
+            )
         }
     }
 
@@ -88,7 +98,9 @@ package import EventLoop
                             .noQuorum,
                             "too few nodes answered to confirm that this node is still master, so nothing was read; "
                                 + "use .consistency session to keep reading"
-                        )))
+                        )
+                    )
+                )
             }
             if self.waiters.count > 0 { self.scheduleTimeoutCheck() }
         }

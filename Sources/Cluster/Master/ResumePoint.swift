@@ -23,12 +23,16 @@ import NodeCore
 
     /// - Parameter ends: the last transaction of each writer in the slave's log, oldest first.
     func find(for ends: [GTID], of member: Member, _ done: @escaping @LoopActor (Verdict) -> Void) {
-        guard let last = ends.last, context.settings.database.mode == .external, !isTakingOver else { return done(verdictFromHistory(ends, member)) }
-        // On an external database, sessions opened before this node started still log under the previous server ID. `history` lacks
-        // their writes, so read the current GTID state.
+        guard let last = ends.last, context.settings.database.mode == .external, !isTakingOver else {
+            return done(verdictFromHistory(ends, member))
+        }
+        // On an external database, sessions opened before this node started still log under the previous server ID.
+        // `history` lacks their writes, so read the current GTID state.
         context.database.readPositions { result in
             let state = (try? result.get().lastByWriter) ?? []
-            let isLogged = state.contains { $0.domain == last.domain && $0.serverID == last.serverID && $0.sequence >= last.sequence }
+            let isLogged = state.contains {
+                $0.domain == last.domain && $0.serverID == last.serverID && $0.sequence >= last.sequence
+            }
             done(isLogged ? .after(Position(last)) : verdictFromHistory(ends, member))
         }
     }
@@ -36,11 +40,19 @@ import NodeCore
     private func verdictFromHistory(_ ends: [GTID], _ member: Member) -> Verdict {
         let runs = ends.map { LogHistory.Run(server: $0.serverID, last: $0.sequence) }
         // An empty slave resumes at the start of the log. If that part was purged, the log reader reports it later.
-        guard let common = runs.isEmpty ? .start : LogHistory(runs, isComplete: false).flatMap({ history?.resumePoint(for: $0) }) else {
+        guard
+            let common = runs.isEmpty
+                ? .start : LogHistory(runs, isComplete: false).flatMap({ history?.resumePoint(for: $0) })
+        else {
             return .needsSnapshot(
-                "the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far as that is known")
+                """
+                the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far \
+                as that is known
+                """
+            )
         }
-        // During a takeover, stream to an empty voter anyway: the takeover may need its acknowledgement, and snapshots are unavailable.
+        // During a takeover, stream to an empty voter anyway: the takeover may need its acknowledgement, and snapshots
+        // are unavailable.
         guard common == .start, !isTakingOver || member.kind == .learner else { return .after(common) }
         // Only the files tell a node in which series the data began.
         if let slaveSeries, let origin = context.database.server?.files?.origin, slaveSeries != origin {

@@ -31,45 +31,58 @@ import SystemIO
         strangerLimit = new.overall
         for member in context.membership.memberSet.members where member.id != context.id && member.kind != .witness {
             new.limit(member.id, to: new.overall ?? last)
-            guard let theirs = peerLogEnds[member.id], theirs.epoch == writer.epoch, theirs.sequence > end.sequence else { continue }
+            guard let theirs = peerLogEnds[member.id], theirs.epoch == writer.epoch, theirs.sequence > end.sequence
+            else { continue }
             _ = new.admit(member.id, ends: [GTID(domain: 0, server: writer.serverID, sequence: theirs.sequence)])
         }
         try store(new)
     }
 
-    /// Call this before the node enters the member list. It may have joined after the snapshot to which this master has returned.
+    /// Call this before the node enters the member list. It may have joined after the snapshot to which this master has
+    /// returned.
     func willAdmit(_ hello: Frame.Hello) throws(SystemError) {
-        guard let strangerLimit, !hello.isWitness, let id = NodeID(rawValue: hello.id), id <= .max, context.membership.memberSet.member(id) == nil
+        guard let strangerLimit, !hello.isWitness, let id = NodeID(rawValue: hello.id), id <= .max,
+            context.membership.memberSet.member(id) == nil
         else { return }
         var new: SentLimits = limits
         new.limit(id, to: strangerLimit)
         try store(new)
     }
 
-    /// - Parameter last: the last transaction that was passed to the link, if that is known and this master has written it.
-    func feedEnded(of id: NodeID, last: GTID?) { unstored[id] = context.database.isPrivate && !context.hasAutomaticFailover ? last : nil }
+    /// - Parameter last: the last transaction that was passed to the link, if that is known and this master has written
+    ///   it.
+    func feedEnded(of id: NodeID, last: GTID?) {
+        unstored[id] = context.database.isPrivate && !context.hasAutomaticFailover ? last : nil
+    }
 
     /// Returns the reason why the slave cannot follow, or nil if its log holds only what this master has sent.
     ///
-    /// - Parameter ends: the last GTID of each writer of the slave's log. It is empty if the slave's data is a copy, which may have any position.
+    /// - Parameter ends: the last GTID of each writer of the slave's log. It is empty if the slave's data is a copy,
+    ///   which may have any position.
     func objection(to id: NodeID, ends: [GTID]) throws(SystemError) -> String? {
         var new: SentLimits = limits
         if let last = unstored[id] { new.limit(id, to: last) }
         let isAdmitted: Bool = new.admit(id, ends: ends)
         try store(new)
         unstored[id] = nil
-        return isAdmitted ? nil : "this slave has a transaction \(SnapshotPolicy.unknownTransactionPhrase), because \(Self.advice(id))"
+        return isAdmitted
+            ? nil
+            : "this slave has a transaction \(SnapshotPolicy.unknownTransactionPhrase), because \(Self.advice(id))"
     }
 
     /// - Parameter rebuilding: the slaves whose data an operator has given up.
     func problem(rebuilding: @autoclosure () -> Set<NodeID>) -> String? {
         guard !limits.forked.isEmpty else { return nil }
-        return limits.forked.subtracting(rebuilding()).filter { context.membership.memberSet.member($0) != nil }.min().map(Self.advice)
+        return limits.forked.subtracting(rebuilding()).filter { context.membership.memberSet.member($0) != nil }.min()
+            .map(Self.advice)
     }
 
     private static func advice(_ id: NodeID) -> String {
-        "the master has lost transactions that it sent to node \(id), as after the return of its machine to a snapshot. To keep them, stop the master "
-            + "and run ddbnode promote --force --site-lost on node \(id). To give them up, run ddbnode rebuild \(id)"
+        """
+        the master has lost transactions that it sent to node \(id), as after the return of its machine to a snapshot. \
+        To keep them, stop the master and run ddbnode promote --force --site-lost on node \(id). To give them up, run \
+        ddbnode rebuild \(id)
+        """
     }
 
     private func store(_ new: SentLimits) throws(SystemError) {

@@ -13,7 +13,8 @@ import SystemIO
 
 /// The master's end of one slave's link: feeds events to the `SenderMachine` state machine and performs its actions.
 @LoopActor package final class SenderDriver: ChannelHandler, CommitListener {
-    /// The limit on bytes queued beyond the kernel's socket buffer. It is small because heartbeats must wait behind these bytes.
+    /// The limit on bytes queued beyond the kernel's socket buffer. It is small because heartbeats must wait behind
+    /// these bytes.
     private static let unsentBytesMax = 64 << 10
     private static let contestMsMax: Int = 10_000
 
@@ -52,9 +53,14 @@ import SystemIO
         profile.series = context.database.series
         profile.configurationFingerprint = context.configurationFingerprint
         machine = SenderMachine(
-            context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
-            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(),
-            profile: profile)
+            context.linkIdentity(over: channel),
+            master: context.id,
+            epoch: master.delegate.elections.epoch,
+            nonce: try Digests.randomBytes(32),
+            timeoutMs: context.settings.replication.peerTimeoutMs,
+            nowMs: EventLoop.nowMs(),
+            profile: profile
+        )
         channel.highWaterBytes = Self.unsentBytesMax
     }
 
@@ -66,7 +72,9 @@ import SystemIO
     package func received(_ bytes: UnsafeRawBufferPointer) {
         frameReader.append(bytes)
         do throws(LinkRefusal) {
-            while channel.isOpen, let frame = try frameReader.next() { perform(machine.received(frame, nowMs: EventLoop.nowMs())) }
+            while channel.isOpen, let frame = try frameReader.next() {
+                perform(machine.received(frame, nowMs: EventLoop.nowMs()))
+            }
         } catch {
             perform(machine.refuse(error))
         }
@@ -85,18 +93,26 @@ import SystemIO
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.delegate.replicateMemoryTables() }
                 master.handleProgressReport(self, since: before)
                 if ack.received != before.received { consumedBytesAtAck = before.consumedBytes }
-                if ack.consumedBytes > before.consumedBytes { master.recordShipping(to: self, bytes: ack.consumedBytes &- consumedBytesAtAck) }
+                if ack.consumedBytes > before.consumedBytes {
+                    master.recordShipping(to: self, bytes: ack.consumedBytes &- consumedBytesAtAck)
+                }
                 recordConsumedBytes(ack.consumedBytes)
             case .readIndex(let number): answerReadIndexRequest(number)
             case .close(let refusal):
-                master.context.log.warning("link to a slave ended", ["slave": slaveDescription, "why": refusal.explanation])
+                master.context.log.warning(
+                    "link to a slave ended",
+                    ["slave": slaveDescription, "why": refusal.explanation]
+                )
                 closeReason = refusal.explanation
                 if refusal.reason == .silent, let member { master.delegate.closeForwardedSessions(member.id) }
                 closeFeed()
                 channel.closeWhenSent()
             case .peerRefused(let refusal):
                 closeReason = refusal.explanation
-                master.context.log.warning("a slave refused this master", ["slave": slaveDescription, "why": refusal.explanation])
+                master.context.log.warning(
+                    "a slave refused this master",
+                    ["slave": slaveDescription, "why": refusal.explanation]
+                )
                 channel.close()
             }
         }
@@ -125,18 +141,25 @@ import SystemIO
         }
     }
 
-    /// A node that has moved has left its old link. If that answers a later heartbeat, two machines run the same data directory.
+    /// A node that has moved has left its old link. If that answers a later heartbeat, two machines run the same data
+    /// directory.
     private func defendPlace(against hello: Frame.Hello, at host: PeerHost) -> LinkRefusal? {
         let nowMs: Int = EventLoop.nowMs()
         let timeoutMs: Int = master.context.settings.failover.electionTimeoutMs
-        guard let member, member.uuid == hello.uuid, hello.address != advertisedAddress || host != peerHost, lastSeenMs(nowMs: nowMs) <= timeoutMs
+        guard let member, member.uuid == hello.uuid, hello.address != advertisedAddress || host != peerHost,
+            lastSeenMs(nowMs: nowMs) <= timeoutMs
         else { return nil }
-        if nowMs - (contest?.atMs ?? .min / 2) > Self.contestMsMax { contest = (master.readIndexRounds.currentRound, nowMs) }
+        if nowMs - (contest?.atMs ?? .min / 2) > Self.contestMsMax {
+            contest = (master.readIndexRounds.currentRound, nowMs)
+        }
         guard lastAck.lastHeartbeatNumber > contest?.heartbeat ?? .max else {
             return LinkRefusal(.notYet, "node \(member.id) still has another link")
         }
         master.context.log.logAndAudit(
-            "a copy of a node runs elsewhere", ["node": "\(member.id)", "address": "\(hello.address) (\(host))"], as: .warning)
+            "a copy of a node runs elsewhere",
+            ["node": "\(member.id)", "address": "\(hello.address) (\(host))"],
+            as: .warning
+        )
         return LinkRefusal(.copy, "node \(member.id) runs at \(member.address)")
     }
 
@@ -145,13 +168,20 @@ import SystemIO
         guard !isWitness else { return startServingWitness() }
         guard let member else { return }
         do throws(SystemError) {
-            let why: String? = try master.revertGuard.objection(to: member.id, ends: profile?.hasJournalFiles == true ? ends : [])
+            let why: String? = try master.revertGuard.objection(
+                to: member.id,
+                ends: profile?.hasJournalFiles == true ? ends : []
+            )
             if let why { return reportNeedsSnapshot(at: Position(ends.last), why) }
         } catch {
             return close("the master can't write to its data directory: \(error)")
         }
         let point = ResumePoint(
-            context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil, slaveSeries: profile?.series)
+            context: master.context,
+            history: master.logHistory,
+            isTakingOver: master.takeover != nil,
+            slaveSeries: profile?.series
+        )
         point.find(for: ends, of: member) { [self] verdict in
             guard channel.isOpen else { return }
             switch verdict {
@@ -177,7 +207,9 @@ import SystemIO
         needsSnapshotReason = explanation
         if let member { master.commitGate.recordResume(by: member.id, at: .start) }
         master.context.log.error(
-            "the slave's position is not in this master's log", ["slave": slaveDescription, "position": "\(position)", "why": explanation])
+            "the slave's position is not in this master's log",
+            ["slave": slaveDescription, "position": "\(position)", "why": explanation]
+        )
         channel.write { Frame.gone(explanation).encode(into: &$0) }
     }
 
@@ -187,7 +219,13 @@ import SystemIO
         master.commitGate.recordResume(by: member.id, at: position)
         lastAck.received = position
         let feed = SlaveFeed(
-            context, master.fanout, flowControl, after: position, serverID: member.id.rawValue, journal: master.journal)
+            context,
+            master.fanout,
+            flowControl,
+            after: position,
+            serverID: member.id.rawValue,
+            journal: master.journal
+        )
         feed.onLogUnavailable = { [weak self] explanation in self?.reportNeedsSnapshot(at: position, explanation) }
         feed.onStartPositionFound = { [weak self] in if let self { self.master.countAcknowledgement(self, member.id) } }
         feed.isSpare = { [weak self] in self.map { $0.hasNoReaders && $0.master.isSpare(member.id) } ?? false }
@@ -228,7 +266,8 @@ import SystemIO
     var catchUpRounds: CatchUpRounds = CatchUpRounds()
 
     var profile: NodeProfile? { machine.slaveProfile }
-    /// Whether the slave should vote. The cluster's configuration can change that, so it is nil while their copies differ.
+    /// Whether the slave should vote. The cluster's configuration can change that, so it is nil while their copies
+    /// differ.
     var wantsVote: Bool? {
         guard let profile, let fingerprint = profile.configurationFingerprint else { return true }
         return fingerprint == master.context.configurationFingerprint ? profile.wantsVote : nil
@@ -237,7 +276,9 @@ import SystemIO
     /// The health problem that the slave reported about itself, or nil if it has none.
     var reportedProblem: String? { machine.slaveProfile?.healthProblem }
 
-    func sendUpdate(_ profile: NodeProfile) { if channel.isOpen, !channel.isOutputFull { perform(machine.profileChanged(to: profile)) } }
+    func sendUpdate(_ profile: NodeProfile) {
+        if channel.isOpen, !channel.isOutputFull { perform(machine.profileChanged(to: profile)) }
+    }
 
     private func flushControlFrames() {
         guard !channel.isOutputFull else { return }
@@ -255,7 +296,10 @@ import SystemIO
     private func closeFeed() {
         guard let feed, let member, !hasClosedFeed else { return }
         hasClosedFeed = true
-        master.revertGuard.feedEnded(of: member.id, last: feed.lastFanoutTransaction.flatMap { $0.writer?.epoch == master.epoch ? $0 : nil })
+        master.revertGuard.feedEnded(
+            of: member.id,
+            last: feed.lastFanoutTransaction.flatMap { $0.writer?.epoch == master.epoch ? $0 : nil }
+        )
         feed.close()
     }
 
@@ -266,14 +310,17 @@ import SystemIO
             let answer: Frame =
                 switch result {
                 case .success(let position): .readAnswer(number, position, refusal: "")
-                case .failure(let error): .readAnswer(number, .start, refusal: String(decoding: error.message, as: UTF8.self))
+                case .failure(let error):
+                    .readAnswer(number, .start, refusal: String(decoding: error.message, as: UTF8.self))
                 }
             self.channel.write { answer.encode(into: &$0) }
         }
     }
 
     /// The reason the slave's database cannot apply the log, or nil if it reported none.
-    package var applyFailureReason: String? { lastAck.state == .applyFailed ? lastAck.cause ?? "its .status says why" : nil }
+    package var applyFailureReason: String? {
+        lastAck.state == .applyFailed ? lastAck.cause ?? "its .status says why" : nil
+    }
 
     package func refuseAsRemoved(_ explanation: String) { perform(machine.refuse(LinkRefusal(.removed, explanation))) }
 
@@ -289,19 +336,34 @@ import SystemIO
         let now = EventLoop.nowMs()
         let state = needsSnapshotReason != nil ? .needsSnapshot : lastAck.state
         return NodeStatus(
-            id: member.id, role: isWitness ? .witness : .slave, address: member.address.description, state: state, received: lastAck.received,
-            applied: lastAck.applied, lagMs: isWitness ? nil : lag.lagMs(of: lastAck.applied, master: position, nowMs: now),
-            lastSeenMs: lastSeenMs(nowMs: now))
+            id: member.id,
+            role: isWitness ? .witness : .slave,
+            address: member.address.description,
+            state: state,
+            received: lastAck.received,
+            applied: lastAck.applied,
+            lagMs: isWitness ? nil : lag.lagMs(of: lastAck.applied, master: position, nowMs: now),
+            lastSeenMs: lastSeenMs(nowMs: now)
+        )
     }
 
     /// Nil until the slave is admitted.
     func summary(differing: Set<NodeID>) -> SlaveSummary? {
         guard let member else { return nil }
         return SlaveSummary(
-            member: member, isWitness: isWitness, hasMatchingLog: hasMatchingLog, state: lastAck.state, received: lastAck.received,
-            applied: lastAck.applied, hasManualFailover: profile?.hasManualFailover == true, applyFailureReason: applyFailureReason,
-            reportedProblem: reportedProblem, isInPreferredSite: profile?.isInPreferredSite == true, series: profile?.series,
-            isDifferent: differing.contains(member.id))
+            member: member,
+            isWitness: isWitness,
+            hasMatchingLog: hasMatchingLog,
+            state: lastAck.state,
+            received: lastAck.received,
+            applied: lastAck.applied,
+            hasManualFailover: profile?.hasManualFailover == true,
+            applyFailureReason: applyFailureReason,
+            reportedProblem: reportedProblem,
+            isInPreferredSite: profile?.isInPreferredSite == true,
+            series: profile?.series,
+            isDifferent: differing.contains(member.id)
+        )
     }
 
     package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }
@@ -315,7 +377,9 @@ import SystemIO
 
     package func channelClosed(_ end: ChannelCloseReason) {
         closeFeed()
-        if member != nil { master.context.log.notice("slave left", ["slave": slaveDescription, "why": closeReason ?? end.description]) }
+        if member != nil {
+            master.context.log.notice("slave left", ["slave": slaveDescription, "why": closeReason ?? end.description])
+        }
         master.slaveLinkEnded(self)
     }
 

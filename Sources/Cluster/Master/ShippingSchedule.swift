@@ -9,7 +9,8 @@ import Replication
     func sendUpdate(_ limit: CommitLimit)
 }
 
-/// Determines when each slave receives new events and the commit position. It sends what it has deferred even if no transaction follows.
+/// Determines when each slave receives new events and the commit position. It sends what it has deferred even if no
+/// transaction follows.
 @LoopActor final class ShippingSchedule {
     /// A larger frame costs more than its wake-up, so nothing is gained by deferring it.
     private static let deferredFrameBytesMax: Int = 32 << 10
@@ -22,7 +23,9 @@ import Replication
 
     private weak var fanout: BinlogFanout?
     private var commitLimit: CommitLimit?
-    private lazy var broadcaster = CommitIndexBroadcaster(loop) { [weak self] in self?.broadcastCommitLimit(mayDefer: true) }
+    private lazy var broadcaster = CommitIndexBroadcaster(loop) { [weak self] in
+        self?.broadcastCommitLimit(mayDefer: true)
+    }
 
     init(_ loop: EventLoop, _ fanout: BinlogFanout) {
         self.loop = loop
@@ -38,7 +41,9 @@ import Replication
     private func broadcastCommitLimit(mayDefer: Bool) {
         guard let commitLimit else { return }
         let defers = mayDefer && pacer.isBusy && commitLimit != .all
-        for listener in commitListeners() { if defers, listener.mayLearnCommitsLater { scheduleBatch() } else { listener.sendUpdate(commitLimit) } }
+        for listener in commitListeners() {
+            if defers, listener.mayLearnCommitsLater { scheduleBatch() } else { listener.sendUpdate(commitLimit) }
+        }
     }
 
     /// Returns whether spare slaves may wait for this frame. Otherwise it has sent a batch.

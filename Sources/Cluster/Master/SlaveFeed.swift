@@ -7,8 +7,8 @@ package import NodeCore
 import Replication
 package import ReplicationLog
 
-/// Ships the log to one slave: from the fanout while the slave is caught up, otherwise from a dedicated binlog reader, or from the journal
-/// while the master's database has not applied all of it.
+/// Ships the log to one slave: from the fanout while the slave is caught up, otherwise from a dedicated binlog reader,
+/// or from the journal while the master's database has not applied all of it.
 ///
 /// A slow slave pauses only its own reader. Its backlog stays in the master's files.
 @LoopActor package final class SlaveFeed {
@@ -40,7 +40,12 @@ package import ReplicationLog
     ///   - serverID: the slave's server ID.
     ///   - journal: the source of the log until `journalCompleted()`, or nil if the log is in the binlog.
     package init(
-        _ context: NodeContext, _ fanout: BinlogFanout, _ flow: LogFlowControl, after position: Position, serverID: UInt32, journal: Journal?
+        _ context: NodeContext,
+        _ fanout: BinlogFanout,
+        _ flow: LogFlowControl,
+        after position: Position,
+        serverID: UInt32,
+        journal: Journal?
     ) {
         self.context = context
         self.fanout = fanout
@@ -63,7 +68,9 @@ package import ReplicationLog
     // MARK: From the journal
 
     private func readJournal(_ journal: Journal) {
-        guard (journal.index.startsAfter ?? journal.writtenPosition) <= shippedPosition else { return startDedicatedReader() }
+        guard (journal.index.startsAfter ?? journal.writtenPosition) <= shippedPosition else {
+            return startDedicatedReader()
+        }
         // The slave's log is known to match the master's up to `shippedPosition`.
         hasFoundStartPosition = true
         let stream = FileStream.ofJournal(context.loop, journal, after: shippedPosition) { [weak self] frame in
@@ -119,13 +126,23 @@ package import ReplicationLog
 
     private func startDedicatedReader() {
         if let file = context.replicationLog.retained.file(after: shippedPosition) { return readRetainedFile(file) }
-        if journal != nil, context.database.isPrivate, context.adminTarget == nil || context.directory.state.hasPartialBinlog {
+        if journal != nil, context.database.isPrivate,
+            context.adminTarget == nil || context.directory.state.hasPartialBinlog
+        {
             return onLogUnavailable?("the master's log does not reach back to \(shippedPosition)") ?? ()
         }
         var reader = BinlogStream.Consumer(
-            take: { [weak self] in self?.sendFromDedicatedReader($0, $1, $2) ?? false }, gone: { [weak self] in self?.onLogUnavailable?($0) })
+            take: { [weak self] in self?.sendFromDedicatedReader($0, $1, $2) ?? false },
+            gone: { [weak self] in self?.onLogUnavailable?($0) }
+        )
         reader.shouldStopAfter = { [weak self] in self?.canLeaveDedicatedReader($0) ?? true }
-        dedicatedReader = BinlogStream(context.replicationLog, after: shippedPosition, serverID: serverID, gathers: false, reader)
+        dedicatedReader = BinlogStream(
+            context.replicationLog,
+            after: shippedPosition,
+            serverID: serverID,
+            gathers: false,
+            reader
+        )
     }
 
     /// Reads a part of the log that precedes the journal or the binlog.
@@ -138,7 +155,11 @@ package import ReplicationLog
             guard let end else { return !self.flowControl.isFull }
             self.shippedPosition = end
             self.dedicatedReader.take()?.close()
-            if let journal = self.journal { self.readJournal(journal) } else if !self.isClosed, !self.joinFanout() { self.startDedicatedReader() }
+            if let journal = self.journal {
+                self.readJournal(journal)
+            } else if !self.isClosed, !self.joinFanout() {
+                self.startDedicatedReader()
+            }
             return false
         } failed: { [weak self] in
             self?.onLogUnavailable?($0)

@@ -14,8 +14,8 @@ import ReplicationLog
 package import Slave
 import SystemIO
 
-/// Drives an elected node's takeover: ships its journal to the slaves, has its database apply the journal, then opens the database for
-/// writes.
+/// Drives an elected node's takeover: ships its journal to the slaves, has its database apply the journal, then opens
+/// the database for writes.
 @LoopActor package final class TakeoverDriver {
     private unowned let master: MasterRole
     private var machine: Takeover
@@ -27,10 +27,12 @@ import SystemIO
     private var hasEnded: Bool { isComplete || scope.hasEnded }
     /// Set if this node was elected only to hand its log over. The takeover then never gets past shipping.
     private var relay: LogRelay?
-    /// Set while this node waits for a successor with the former master's series of MariaDB. Only a switchover should change that series.
+    /// Set while this node waits for a successor with the former master's series of MariaDB. Only a switchover should
+    /// change that series.
     private(set) var wantedSeries: ServerSeries?
     private var lastOfferMs: Int?
-    /// The number of consecutive fitness checks at which the database was running and had more to apply than the epoch marker.
+    /// The number of consecutive fitness checks at which the database was running and had more to apply than the epoch
+    /// marker.
     private var checksWithBacklog = 0
     private static let fitnessCheckIntervalMs = 100
 
@@ -51,7 +53,10 @@ import SystemIO
     private var journal: Journal { replica.journal }
 
     package func begin() {
-        context.log.notice("elected; taking over", ["epoch": "\(machine.epoch)", "log_end": "\(journal.writtenPosition)"])
+        context.log.notice(
+            "elected; taking over",
+            ["epoch": "\(machine.epoch)", "log_end": "\(journal.writtenPosition)"]
+        )
         journal.onGrew = { [weak self] in
             self?.replica.journalGrew()
             self?.master.journalGrew()
@@ -74,10 +79,14 @@ import SystemIO
         if context.isRelayingLog {
             let elections: ElectionDriver = delegate.elections
             relay = LogRelay(
-                to: elections.logRecipients, marker: Position(epochMarker), electionTimeoutMs: elections.electionTimeoutMs, nowMs: beganMs)
+                to: elections.logRecipients,
+                marker: Position(epochMarker),
+                electionTimeoutMs: elections.electionTimeoutMs,
+                nowMs: beganMs
+            )
         }
-        if let former = journal.state.writerSeries, former != context.database.series ?? former, context.hasAutomaticFailover,
-            !delegate.elections.wasChosen
+        if let former = journal.state.writerSeries, former != context.database.series ?? former,
+            context.hasAutomaticFailover, !delegate.elections.wasChosen
         {
             wantedSeries = former
         }
@@ -97,10 +106,12 @@ import SystemIO
     /// Lets the takeover go on. The master's `health` then reports the doubt.
     package func acceptCrashDoubt() { replica.isIrreplaceable = true }
 
-    /// Whether the database has more to apply than the epoch marker, after a time in which a healthy one would have applied all.
+    /// Whether the database has more to apply than the epoch marker, after a time in which a healthy one would have
+    /// applied all.
     var hasBacklog: Bool { isStillSlave && checksWithBacklog >= 2 }
 
-    /// While this node cannot serve, periodically checks for a successor: another node may by now have the whole log and be able to apply it.
+    /// While this node cannot serve, periodically checks for a successor: another node may by now have the whole log
+    /// and be able to apply it.
     private func scheduleFitnessCheck() {
         scope.after(milliseconds: Self.fitnessCheckIntervalMs) { [self] in
             guard !isComplete else { return }
@@ -120,12 +131,19 @@ import SystemIO
             self.wantedSeries = nil
             return watermarkMoved()
         }
-        guard let successor = master.candidates.bestOfSeries, lastOfferMs.map({ nowMs - $0 >= timeoutMs }) ?? true else { return }
+        guard let successor = master.candidates.bestOfSeries, lastOfferMs.map({ nowMs - $0 >= timeoutMs }) ?? true
+        else { return }
         lastOfferMs = nowMs
         context.log.logAndAudit(
-            "handing over to a node with the former master's series of MariaDB", ["to": "\(successor.id)", "series": "\(wantedSeries)"])
+            "handing over to a node with the former master's series of MariaDB",
+            ["to": "\(successor.id)", "series": "\(wantedSeries)"]
+        )
         let heardMs: Int = delegate.elections.formerLeaderHeardMs
-        delegate.elections.handOver(to: successor.id, waitedMs: heardMs == 0 ? 0 : nowMs - heardMs, trouble: "it has another series of MariaDB")
+        delegate.elections.handOver(
+            to: successor.id,
+            waitedMs: heardMs == 0 ? 0 : nowMs - heardMs,
+            trouble: "it has another series of MariaDB"
+        )
     }
 
     private func continueRelay() {
@@ -137,7 +155,11 @@ import SystemIO
         case .offer(let id)?:
             context.log.logAndAudit("handing the log over to a node that may be master", ["to": "\(id)"])
             let heardMs: Int = delegate.elections.formerLeaderHeardMs
-            delegate.elections.handOver(to: id, waitedMs: heardMs == 0 ? 0 : EventLoop.nowMs() - heardMs, trouble: "its failover.mode is manual")
+            delegate.elections.handOver(
+                to: id,
+                waitedMs: heardMs == 0 ? 0 : EventLoop.nowMs() - heardMs,
+                trouble: "its failover.mode is manual"
+            )
         case .resign?: delegate.elections.resign(.noSuccessor)
         case .wait?, nil: break
         }
@@ -147,22 +169,32 @@ import SystemIO
 
     package var healthMessage: String {
         guard relay == nil else {
-            return "This node alone has the last writes, and its failover.mode is manual: it hands its log over to another node."
+            return
+                """
+                This node alone has the last writes, and its failover.mode is manual: it hands its log over to another \
+                node.
+                """
         }
         guard let cannotServeReason else {
             let held = master.commitGate.quorumWatermark < Position(epochMarker)
             return held
-                ? "This node was elected and takes over: \(master.commitGate.requiredCopies) nodes must hold what it has (\(epochMarker)), then its database serves."
+                ? """
+                This node was elected and takes over: \(master.commitGate.requiredCopies) nodes must hold what it has \
+                (\(epochMarker)), then its database serves.
+                """
                 : "This node was elected and takes over: its database applies what it lacks, then it serves."
         }
-        let others = master.nodes().filter { $0.role == .slave }.map { "node \($0.id) at \($0.address) is \($0.state)" }.joined(separator: ", ")
+        let others = master.nodes().filter { $0.role == .slave }.map { "node \($0.id) at \($0.address) is \($0.state)" }
+            .joined(separator: ", ")
         return "No node can be master now. This one was elected, and can't serve: \(cannotServeReason)."
             + " It hands over to the first node that has all of the log and can apply it: \(others)."
             + " Bring back one that is away, or fix the error that this database reports; it is retried every 2 s, "
             + "and nothing that was acknowledged is lost."
     }
 
-    package func watermarkMoved() { if relay == nil, wantedSeries == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) } }
+    package func watermarkMoved() {
+        if relay == nil, wantedSeries == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) }
+    }
 
     private func appliedPositionMoved() { perform(machine.databaseApplied(to: context.appliedPosition.value)) }
 
@@ -192,8 +224,13 @@ import SystemIO
             return delegate.elections.resign(.stopping)
         }
         if journal.index.segments.isEmpty {
-            do throws(JournalProblem) { journal.add(.format(try BinlogFiles(context.replicationLog.binlogDirectory).newestFormat())) } catch {
-                context.log.error("the database's binlog can't be read, so this node can't take over", ["error": "\(error)"])
+            do throws(JournalProblem) {
+                journal.add(.format(try BinlogFiles(context.replicationLog.binlogDirectory).newestFormat()))
+            } catch {
+                context.log.error(
+                    "the database's binlog can't be read, so this node can't take over",
+                    ["error": "\(error)"]
+                )
                 return delegate.elections.resign(.databaseFailed)
             }
         }
@@ -202,13 +239,18 @@ import SystemIO
     }
 
     /// Reconfigures the database as a master's, once it has applied the whole journal.
-    private func reconfigureAsMaster(_ server: UInt32) { replica.releaseForPromotion(nextStep { $0.takeServerID(server) }) }
+    private func reconfigureAsMaster(_ server: UInt32) {
+        replica.releaseForPromotion(nextStep { $0.takeServerID(server) })
+    }
 
     private func takeServerID(_ server: UInt32) {
         do throws(SystemError) { try context.directory.storeWasMaster() } catch { return failTakeover("\(error)") }
         context.neverRestartDatabase()
         let armGate: LocalDatabase.ResultHandler<Void> = afterQuery {
-            $0.master.commitGate.databaseIsUp(binlog: Position($0.epochMarker), done: $0.nextStep { $0.recordTermStart() })
+            $0.master.commitGate.databaseIsUp(
+                binlog: Position($0.epochMarker),
+                done: $0.nextStep { $0.recordTermStart() }
+            )
         }
         context.database.setServerID(server, endsRootSessions: true, done: armGate)
     }
@@ -216,27 +258,37 @@ import SystemIO
     private func recordTermStart() {
         context.database.binlog.readEnd(
             scope.callback(self) { this, end in
-                let (writers, directory) = (this.journal.history.writersSinceLastWrite, this.context.replicationLog.binlogDirectory)
-                this.master.termStart = end.map { TermStart(predecessors: writers, binlogDirectory: directory, coordinates: $0) }
+                let (writers, directory) = (
+                    this.journal.history.writersSinceLastWrite, this.context.replicationLog.binlogDirectory
+                )
+                this.master.termStart = end.map {
+                    TermStart(predecessors: writers, binlogDirectory: directory, coordinates: $0)
+                }
                 this.context.database.enableWrites(done: this.afterQuery { $0.loadClusterUptime() })
-            })
+            }
+        )
     }
 
-    private func loadClusterUptime() { delegate.transactionIDs.loadClusterUptime(nextStep { $0.perform($0.machine.writesEnabled()) }) }
+    private func loadClusterUptime() {
+        delegate.transactionIDs.loadClusterUptime(nextStep { $0.perform($0.machine.writesEnabled()) })
+    }
 
     /// Returns a callback that fails the takeover if it receives a problem, and otherwise goes on.
     private func nextStep(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> @LoopActor (String?) -> Void {
         scope.callback(self) { this, problem in if let problem { this.failTakeover(problem) } else { step(this) } }
     }
 
-    private func afterQuery(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> LocalDatabase.ResultHandler<Void> {
+    private func afterQuery(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> LocalDatabase.ResultHandler<Void>
+    {
         { [next = nextStep(step)] in if case .failure(let error) = $0 { next("\(error)") } else { next(nil) } }
     }
 
     private func completeTakeover() {
         isComplete = true
         context.log.logAndAudit(
-            "serving as master", ["epoch": "\(machine.epoch)", "marker": "\(epochMarker)", "took_ms": "\(EventLoop.nowMs() - beganMs)"])
+            "serving as master",
+            ["epoch": "\(machine.epoch)", "marker": "\(epochMarker)", "took_ms": "\(EventLoop.nowMs() - beganMs)"]
+        )
         replica.close()
         master.takeoverCompleted()
     }

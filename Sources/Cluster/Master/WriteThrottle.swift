@@ -34,8 +34,11 @@ import Telemetry
     package var quota: Int { controller.quota.map { Int($0.commitsPerSecond) } ?? 0 }
 
     func start() {
-        let isIdle = controller.quota == nil && progress.values.allSatisfy { $0.applied.sequence >= last.committed } && last.isUnchanged
-        timer = context.loop.after(milliseconds: isIdle ? Self.idleIntervalMs : ApplyLagController.intervalMs) { [weak self] in
+        let isIdle =
+            controller.quota == nil && progress.values.allSatisfy { $0.applied.sequence >= last.committed }
+            && last.isUnchanged
+        timer = context.loop.after(milliseconds: isIdle ? Self.idleIntervalMs : ApplyLagController.intervalMs) {
+            [weak self] in
             self?.update()
             self?.start()
         }
@@ -54,12 +57,20 @@ import Telemetry
         let before = controller.quota
         progress = Dictionary(
             uniqueKeysWithValues: slaves.map { id, applied in
-                (id, progress[id].flatMap { $0.applied == applied && applied < committed ? $0 : nil } ?? (applied, nowMs))
-            })
+                (
+                    id,
+                    progress[id].flatMap { $0.applied == applied && applied < committed ? $0 : nil } ?? (applied, nowMs)
+                )
+            }
+        )
         _ = context.writeGate.longStatements(after: slaves.values.min() ?? committed)
         let limitMs = context.settings.replication.applyLagMsMax
         controller.update(
-            committed: committed.sequence, applied: slaves.mapValues(\.sequence), queuedMs: context.writeGate.queuedMs, limitMs: limitMs, nowMs: nowMs
+            committed: committed.sequence,
+            applied: slaves.mapValues(\.sequence),
+            queuedMs: context.writeGate.queuedMs,
+            limitMs: limitMs,
+            nowMs: nowMs
         )
         if before != nil {
             context.counters.throttledMs += nowMs - last.atMs
@@ -74,12 +85,19 @@ import Telemetry
         context.writeGate.limit(toPerSecond: controller.quota.map { $0.commitsPerSecond * correction })
         guard (before == nil) != (controller.quota == nil) else { return }
         recent = (0, 0)
-        if let reason { context.log.notice("writes are throttled", ["why": reason]) } else { context.log.notice("writes are no longer throttled") }
+        if let reason {
+            context.log.notice("writes are throttled", ["why": reason])
+        } else {
+            context.log.notice("writes are no longer throttled")
+        }
     }
 
     private var reason: String? {
         controller.quota.map {
-            "node \($0.slave), the best electable slave, needs \(Int(controller.backlogMs(of: $0.slave) ?? 0)) ms for its backlog"
+            """
+            node \($0.slave), the best electable slave, needs \(Int(controller.backlogMs(of: $0.slave) ?? 0)) ms for \
+            its backlog
+            """
                 + " (replication.applyLagMs is \(context.settings.replication.applyLagMsMax))"
         }
     }

@@ -14,7 +14,8 @@ package import Telemetry
 @LoopActor package protocol ElectionDelegate: AnyObject {
     /// This node's state as a voter. Nil while the end of its log is unknown.
     var voterState: VoterState? { get }
-    /// - Parameter isAsked: whether an operator or the master has asked this node to campaign, which works without automatic failover too.
+    /// - Parameter isAsked: whether an operator or the master has asked this node to campaign, which works without
+    ///   automatic failover too.
     func voterState(isAsked: Bool) -> VoterState?
     /// Called when a new epoch or vote has been written to disk, even if the write failed.
     func epochBegan(_ epoch: Epoch)
@@ -30,7 +31,8 @@ package import Telemetry
     func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord?
 }
 
-/// Drives the `Election` state machine: feeds it events, performs its actions, and exchanges messages with the other nodes.
+/// Drives the `Election` state machine: feeds it events, performs its actions, and exchanges messages with the other
+/// nodes.
 @LoopActor package final class ElectionDriver {
     private let context: NodeContext
     private unowned let delegate: any ElectionDelegate
@@ -57,8 +59,12 @@ package import Telemetry
         self.delegate = host
         failoverTimer = FailoverTimer(timeoutMs: context.settings.failover.electionTimeoutMs)
         election = Election(
-            own: context.id, hardState: context.directory.state.hardState, electionTimeoutMs: context.settings.failover.electionTimeoutMs, seed: seed,
-            nowMs: EventLoop.nowMs())
+            own: context.id,
+            hardState: context.directory.state.hardState,
+            electionTimeoutMs: context.settings.failover.electionTimeoutMs,
+            seed: seed,
+            nowMs: EventLoop.nowMs()
+        )
     }
 
     package var epoch: Epoch { election.epoch }
@@ -69,11 +75,17 @@ package import Telemetry
     package var votes: Set<NodeID> { election.grantedVotes }
     package var electionTimeoutMs: Int { election.electionTimeoutMs }
     /// The last time that this node heard from a leader other than the current one, or 0.
-    package var formerLeaderHeardMs: Int { election.leader == lastHeardLeader ? earlierLeaderHeardMs : leaderLastHeardMs }
+    package var formerLeaderHeardMs: Int {
+        election.leader == lastHeardLeader ? earlierLeaderHeardMs : leaderLastHeardMs
+    }
 
     /// The last leader that this node followed, and the time since it last had a leader, or since it started.
-    package var lastLeader: (id: NodeID?, silentMs: Int) { (lastHeardLeader, EventLoop.nowMs() - (lastHadLeaderMs ?? startedAtMs)) }
-    package var hasMajorityContact: Bool { election.hasMajorityContact(context.membership.memberSet, nowMs: EventLoop.nowMs()) }
+    package var lastLeader: (id: NodeID?, silentMs: Int) {
+        (lastHeardLeader, EventLoop.nowMs() - (lastHadLeaderMs ?? startedAtMs))
+    }
+    package var hasMajorityContact: Bool {
+        election.hasMajorityContact(context.membership.memberSet, nowMs: EventLoop.nowMs())
+    }
     /// See `Election.logRecipients`.
     package var logRecipients: [NodeID] { election.logRecipients }
     package var isOutbidding: Bool { election.isOutbidding(nowMs: EventLoop.nowMs()) }
@@ -90,8 +102,12 @@ package import Telemetry
     /// Resets the election state under the node ID that the master assigned.
     package func adoptNodeID() {
         election = Election(
-            own: context.id, hardState: election.hardState, electionTimeoutMs: election.electionTimeoutMs, seed: .random(in: .min ... .max),
-            nowMs: EventLoop.nowMs())
+            own: context.id,
+            hardState: election.hardState,
+            electionTimeoutMs: election.electionTimeoutMs,
+            seed: .random(in: .min ... .max),
+            nowMs: EventLoop.nowMs()
+        )
     }
 
     // MARK: Events
@@ -114,7 +130,8 @@ package import Telemetry
         leaderLastHeardMs = now
         lastHadLeaderMs = now
         failoverTimer.recordContact(id, nowMs: now)
-        // This is the hot path, so the timer is not rescheduled. When it fires, `tick` finds that the election deadline has moved.
+        // This is the hot path, so the timer is not rescheduled. When it fires, `tick` finds that the election deadline
+        // has moved.
         let actions = election.recordLeaderContact(id, epoch: epoch, nowMs: now)
         if !actions.isEmpty { perform(actions) }
     }
@@ -125,13 +142,16 @@ package import Telemetry
     }
 
     /// Records a follower's response to the heartbeat that was sent at `sentMs`.
-    package func recordHeartbeatReply(from id: NodeID, sentMs: Int) { election.recordHeartbeatAck(from: id, sentMs: sentMs) }
+    package func recordHeartbeatReply(from id: NodeID, sentMs: Int) {
+        election.recordHeartbeatAck(from: id, sentMs: sentMs)
+    }
 
     package func observeEpoch(_ epoch: Epoch) { perform(election.observeEpoch(epoch, nowMs: EventLoop.nowMs())) }
     package func outbid(_ epoch: Epoch) { perform(election.outbid(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDownReason) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
-    /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.announceHandover`.
+    /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see
+    /// `ElectionRequest.announceHandover`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
         sendRequest(id, .announceHandover(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
         perform(election.transferLeadership(to: id, nowMs: EventLoop.nowMs()))
@@ -139,7 +159,8 @@ package import Telemetry
 
     /// Whether this node should campaign to complete a leadership transfer. See `Election.isTransferUnfinished`.
     package var isTransferUnfinished: Bool {
-        election.isTransferUnfinished(nowMs: EventLoop.nowMs()) && context.electionRules.isElectionSafe(context.membership.memberSet)
+        election.isTransferUnfinished(nowMs: EventLoop.nowMs())
+            && context.electionRules.isElectionSafe(context.membership.memberSet)
     }
 
     /// Starts a campaign at an operator's request. Returns false if this node cannot campaign.
@@ -159,7 +180,8 @@ package import Telemetry
         guard !isStopped else { return }
         defer { scheduleTick() }
         guard let standing = delegate.voterState, ensureHardStateStored() else { return }
-        // Without automatic failover a leader never steps down, because no node would succeed it. Reads and writes check the quorum themselves.
+        // Without automatic failover a leader never steps down, because no node would succeed it. Reads and writes
+        // check the quorum themselves.
         if election.isLeader, !context.hasAutomaticFailover { return }
         perform(election.checkTimeouts(nowMs: EventLoop.nowMs(), standing: standing))
     }
@@ -167,10 +189,13 @@ package import Telemetry
     private func scheduleTick() {
         guard !isStopped else { return }
         context.loop.cancel(tickTimer)
-        // A leader, or a node without a voter state or a stored vote, cannot act on the election deadline, so it polls at a fixed interval.
+        // A leader, or a node without a voter state or a stored vote, cannot act on the election deadline, so it polls
+        // at a fixed interval.
         let isIdle = election.isLeader || delegate.voterState == nil || !isHardStateStored
         let rest = isIdle ? .max : election.electionDeadlineMs - EventLoop.nowMs()
-        tickTimer = context.loop.after(milliseconds: max(1, min(rest, election.electionTimeoutMs / 8))) { [weak self] in self?.tick() }
+        tickTimer = context.loop.after(milliseconds: max(1, min(rest, election.electionTimeoutMs / 8))) { [weak self] in
+            self?.tick()
+        }
     }
 
     // MARK: Actions
@@ -215,7 +240,10 @@ package import Telemetry
             try context.directory.store(state)
             return true
         } catch {
-            context.log.error("the epoch or a vote can't be stored, so this node neither votes nor follows", ["error": "\(error)"])
+            context.log.error(
+                "the epoch or a vote can't be stored, so this node neither votes nor follows",
+                ["error": "\(error)"]
+            )
             return false
         }
     }
@@ -240,7 +268,10 @@ package import Telemetry
     private func handleReply(_ reply: ElectionReply, from id: NodeID) {
         switch reply {
         case .vote(let vote):
-            context.log.debug("received a vote reply", ["node": "\(id)", "epoch": "\(vote.requestedEpoch)", "granted": "\(vote.isGranted)"])
+            context.log.debug(
+                "received a vote reply",
+                ["node": "\(id)", "epoch": "\(vote.requestedEpoch)", "granted": "\(vote.isGranted)"]
+            )
             guard let standing = delegate.voterState else { return }
             perform(election.received(vote, from: id, nowMs: EventLoop.nowMs(), standing: standing))
         case .memberList(let text): delegate.install(members: text)
@@ -250,19 +281,33 @@ package import Telemetry
 
     // MARK: Requests
 
-    /// Sends a request to another member. `done` receives the replies, or nil on failure. A node on the other side of a split counts as unreachable.
-    package func sendRequest(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
+    /// Sends a request to another member. `done` receives the replies, or nil on failure. A node on the other side of a
+    /// split counts as unreachable.
+    package func sendRequest(
+        _ id: NodeID,
+        _ request: ElectionRequest,
+        done: @escaping @LoopActor ([ElectionReply]?) -> Void
+    ) {
         guard !context.splitSide.excludes(id) else { return done(nil) }
         sendRequestToAnySide(id, request) { [context] replies in
             let side: SplitSide = context.splitSide
-            done(side.excludes(id) || replies?.memberList.flatMap(Membership.parse).map(side.isOutside) == true ? nil : replies)
+            done(
+                side.excludes(id) || replies?.memberList.flatMap(Membership.parse).map(side.isOutside) == true
+                    ? nil : replies
+            )
         }
     }
 
-    package func sendRequestToAnySide(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
+    package func sendRequestToAnySide(
+        _ id: NodeID,
+        _ request: ElectionRequest,
+        done: @escaping @LoopActor ([ElectionReply]?) -> Void
+    ) {
         guard let line = peerClient(to: id) else { return done(nil) }
         line.sendRequest(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] reply in
-            if reply == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.memberAddresses.discardGuess(id, at: place) }
+            if reply == nil, let self, self.leader != nil, let place = NodeAddress(line.address) {
+                self.memberAddresses.discardGuess(id, at: place)
+            }
             if case .election(let replies)? = reply { done(replies.filter(\.isWellFormed)) } else { done(nil) }
         }
     }
@@ -273,7 +318,9 @@ package import Telemetry
         let address = place.description
         if let line = peerClients[id], line.address == address { return line }
         peerClients[id]?.close()
-        let line = PeerClient(context, id, address) { [weak self] in self?.memberAddresses.recordVerifiedAddress(member, at: place) }
+        let line = PeerClient(context, id, address) { [weak self] in
+            self?.memberAddresses.recordVerifiedAddress(member, at: place)
+        }
         peerClients[id] = line
         return line
     }
@@ -282,8 +329,8 @@ package import Telemetry
 
     package func address(of member: Member) -> NodeAddress { memberAddresses.address(of: member) }
 
-    /// Records the address of a peer that has authenticated. While there is a leader, only its list counts, because it tells a move from a clone.
-    /// A node on the other side of a split cannot join that leader, so it is the exception.
+    /// Records the address of a peer that has authenticated. While there is a leader, only its list counts, because it
+    /// tells a move from a clone. A node on the other side of a split cannot join that leader, so it is the exception.
     package func recordPeerAddress(_ peer: Frame.Hello) {
         guard peer.uuid != context.directory.state.uuid, let address = NodeAddress(peer.address),
             let member = context.membership.memberSet.members.first(where: { $0.uuid == peer.uuid }),
@@ -292,7 +339,9 @@ package import Telemetry
         memberAddresses.recordVerifiedAddress(member, at: address)
     }
 
-    package func recordNoResponse(_ member: Member) { memberAddresses.recordNoResponse(member, master: context.settings.masterAddress) }
+    package func recordNoResponse(_ member: Member) {
+        memberAddresses.recordNoResponse(member, master: context.settings.masterAddress)
+    }
 
     // MARK: Leading
 
@@ -310,7 +359,9 @@ package import Telemetry
 
     /// Sends this node's member list to the peer if the peer's is older.
     private func sendMemberListIfNewer(_ text: String, of id: NodeID) {
-        guard let theirs = Membership.parse(text), theirs.memberSet.stamp < context.membership.memberSet.stamp else { return }
+        guard let theirs = Membership.parse(text), theirs.memberSet.stamp < context.membership.memberSet.stamp else {
+            return
+        }
         sendRequest(id, .memberList(context.membership.text)) { _ in }
     }
 
@@ -321,13 +372,17 @@ package import Telemetry
             delegate.install(members: text)
             return []
         }
-        // If this node's member list does not accept the peer's ID, reply with that list instead of handling the request.
+        // If this node's member list does not accept the peer's ID, reply with that list instead of handling the
+        // request.
         guard context.membership.list.acceptsPeer(id, uuid: uuid, own: context.id) else {
             return context.directory.state.yieldedToRival ? [] : [.memberList(context.membership.text)]
         }
         // The peer may have joined this side since, in which case it answers this node's list with a newer one.
         if context.splitSide.excludes(id), ask != .peerStatus { return [.memberList(context.membership.text)] }
-        let side: ElectionReply = .side(hasYielded: context.directory.state.yieldedToRival, undone: context.directory.state.undonePromotion)
+        let side: ElectionReply = .side(
+            hasYielded: context.directory.state.yieldedToRival,
+            undone: context.directory.state.undonePromotion
+        )
         let now = EventLoop.nowMs()
         switch ask {
         case .vote(let request):
@@ -347,12 +402,19 @@ package import Telemetry
         case .storeInSyncRecord(let record):
             // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.
             perform(election.recordLeaderContact(id, epoch: record.epoch, nowMs: now))
-            guard record.epoch == election.epoch, context.isWitness, ensureHardStateStored() else { return [.epoch(election.epoch)] }
+            guard record.epoch == election.epoch, context.isWitness, ensureHardStateStored() else {
+                return [.epoch(election.epoch)]
+            }
             return [.epoch(election.epoch)] + (delegate.storeInSyncRecord(record).map { [.inSyncRecord($0)] } ?? [])
         case .peerStatus:
             // The requester may have moved, and may not know the other members' addresses, so include the member list.
             let standing = PeerStatus(
-                id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, delegate.voterState)
+                id: context.id,
+                epoch: election.epoch,
+                leads: election.isLeader,
+                follows: !election.isLeader && leader != nil,
+                delegate.voterState
+            )
             return [.peerStatus(standing), .memberList(context.membership.text), side]
         }
     }

@@ -1,8 +1,8 @@
 package import ClusterModel
 package import Consensus
 
-/// Tracks members whose address differs from the one in the member list. Only a master can update that list, so nodes that have all moved
-/// need these addresses to elect one.
+/// Tracks members whose address differs from the one in the member list. Only a master can update that list, so nodes
+/// that have all moved need these addresses to elect one.
 package struct MemberAddresses {
     /// The addresses at which members authenticated. An entry is valid while the member's listed address is unchanged.
     private var verifiedAddresses: [NodeID: (listed: NodeAddress, now: NodeAddress)] = [:]
@@ -17,12 +17,14 @@ package struct MemberAddresses {
         verifiedAddresses[member.id] = address == member.address ? nil : (member.address, address)
     }
 
-    /// Records that the member did not respond. Attempts alternate between the configured master address and the member's known address. A
-    /// wrong guess is safe, because the peer must authenticate.
+    /// Records that the member did not respond. Attempts alternate between the configured master address and the
+    /// member's known address. A wrong guess is safe, because the peer must authenticate.
     package mutating func recordNoResponse(_ member: Member, master: NodeAddress?) {
         // A member that has really moved gives its address again with its next request.
         if guessedAddresses[member.id] == nil { verifiedAddresses[member.id] = nil }
-        if guessedAddresses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) { guessedAddresses[member.id] = master }
+        if guessedAddresses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) {
+            guessedAddresses[member.id] = master
+        }
     }
 
     /// Discards an address that the list lacks, after a request to it failed while the cluster had a master.
@@ -36,5 +38,7 @@ package struct MemberAddresses {
         return place.now
     }
 
-    package func nextAddressToTry(_ member: Member) -> NodeAddress { guessedAddresses[member.id] ?? address(of: member) }
+    package func nextAddressToTry(_ member: Member) -> NodeAddress {
+        guessedAddresses[member.id] ?? address(of: member)
+    }
 }

@@ -42,7 +42,13 @@ package import Replication
     }
 
     /// Starts connecting immediately. `event` is never called from within the initializer.
-    package init(_ context: NodeContext, _ id: NodeID, at address: NodeAddress, connectMs: Int, event: @escaping @LoopActor (Event) -> Void)
+    package init(
+        _ context: NodeContext,
+        _ id: NodeID,
+        at address: NodeAddress,
+        connectMs: Int,
+        event: @escaping @LoopActor (Event) -> Void
+    )
         throws(Digests
         .RandomSourceError)
     {
@@ -50,10 +56,22 @@ package import Replication
         self.address = address.description
         self.onEvent = event
         let hello = Frame.Hello(
-            cluster: context.settings.cluster.name, uuid: context.directory.state.uuid, id: context.id.rawValue, address: context.advertisedAddress,
-            nonce: Frame.Hello.nonce(try Digests.randomBytes(32)), proof: [])
-        machine = RPCClientMachine(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.memberUUIDs[id], hello: hello)
-        dialer = Dialer(context.loop, for: self, host: address.host, port: address.port, timeoutMs: connectMs) { this, result in
+            cluster: context.settings.cluster.name,
+            uuid: context.directory.state.uuid,
+            id: context.id.rawValue,
+            address: context.advertisedAddress,
+            nonce: Frame.Hello.nonce(try Digests.randomBytes(32)),
+            proof: []
+        )
+        machine = RPCClientMachine(
+            context.linkIdentity(to: address.description),
+            wanted: id,
+            uuid: context.membership.memberUUIDs[id],
+            hello: hello
+        )
+        dialer = Dialer(context.loop, for: self, host: address.host, port: address.port, timeoutMs: connectMs) {
+            this,
+            result in
             this.dialer = nil
             do { try this.connected(try result.get()) } catch { this.closeAndReport("it can't be reached: \(error)") }
         }
@@ -95,7 +113,9 @@ package import Replication
 
     private func processFrames() {
         do throws(LinkRefusal) {
-            while !isPaused, channel?.isOpen == true, let frame = try frameReader.next() { perform(machine.received(frame)) }
+            while !isPaused, channel?.isOpen == true, let frame = try frameReader.next() {
+                perform(machine.received(frame))
+            }
         } catch {
             perform(machine.refuse(error))
         }
@@ -134,5 +154,7 @@ package import Replication
 
     package func outputDrained() {}
     package func inputEnded() { closeAndReport("it closed the connection") }
-    package func channelClosed(_ end: ChannelCloseReason) { if channel != nil { self.closeAndReport("the connection to it ended: \(end)") } }
+    package func channelClosed(_ end: ChannelCloseReason) {
+        if channel != nil { self.closeAndReport("the connection to it ended: \(end)") }
+    }
 }

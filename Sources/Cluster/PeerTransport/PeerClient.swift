@@ -10,7 +10,8 @@ import TLS
 
 /// Sends requests to another node. It connects on demand, and reuses the connection until it fails.
 ///
-/// Requests run one at a time. A request that cannot be sent or times out completes with nil, and retrying is up to the caller.
+/// Requests run one at a time. A request that cannot be sent or times out completes with nil, and retrying is up to the
+/// caller.
 @LoopActor package final class PeerClient {
     private struct PendingRequest {
         let request: PeerRequest
@@ -33,7 +34,8 @@ import TLS
     private var requestInFlight: PendingRequest?
     private var timeoutTimer: TimerID?
 
-    package init(_ context: NodeContext, _ id: NodeID, _ address: String, reached: @escaping @LoopActor () -> Void = {}) {
+    package init(_ context: NodeContext, _ id: NodeID, _ address: String, reached: @escaping @LoopActor () -> Void = {})
+    {
         self.context = context
         self.id = id
         self.address = address
@@ -41,15 +43,22 @@ import TLS
     }
 
     /// Sends a request. `done` receives the reply, or nil on failure, within `milliseconds`.
-    package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor (PeerReply?) -> Void) {
-        guard queuedRequests.count < Self.queuedRequestsMax, !context.directory.state.isCopy || id == context.id else { return done(nil) }
+    package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor (PeerReply?) -> Void)
+    {
+        guard queuedRequests.count < Self.queuedRequestsMax, !context.directory.state.isCopy || id == context.id else {
+            return done(nil)
+        }
         queuedRequests.append(PendingRequest(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
         scheduleTimeoutCheck()
         if channel == nil { dial(milliseconds) } else { sendNextRequest() }
     }
 
     /// Sends a single request and then closes the connection. The client stays alive until the request completes.
-    package func sendRequestAndClose(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor (PeerReply?) -> Void) {
+    package func sendRequestAndClose(
+        _ request: PeerRequest,
+        milliseconds: Int,
+        done: @escaping @LoopActor (PeerReply?) -> Void
+    ) {
         sendRequest(request, milliseconds: milliseconds) { [self] reply in
             close()
             done(reply)
@@ -60,7 +69,9 @@ import TLS
         guard let target = NodeAddress(address) else { return disconnectAndFailRequests() }
         triedSecrets.append(context.encryption.secret(to: address))
         do throws(Digests.RandomSourceError) {
-            channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in self?.handleChannelEvent($0) }
+            channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in
+                self?.handleChannelEvent($0)
+            }
         } catch {
             disconnectAndFailRequests()
         }
@@ -87,8 +98,11 @@ import TLS
         case .snapshot: break  // Snapshots use a dedicated connection.
         case .ended(let why):
             context.log.debug("a peer request failed", ["node": "\(id)", "why": why.explanation])
-            // A peer that refuses one secret may accept the next. No request was sent yet, and a vote cannot wait for another round.
-            if !isAuthenticated, let due = queuedRequests.map(\.dueMs).max(), !triedSecrets.contains(context.encryption.secret(to: address)) {
+            // A peer that refuses one secret may accept the next. No request was sent yet, and a vote cannot wait for
+            // another round.
+            if !isAuthenticated, let due = queuedRequests.map(\.dueMs).max(),
+                !triedSecrets.contains(context.encryption.secret(to: address))
+            {
                 return dial(max(1, due - EventLoop.nowMs()))
             }
             disconnectAndFailRequests()
@@ -97,7 +111,8 @@ import TLS
 
     /// Enforces the requests' deadlines, whatever the state of the connection.
     private func scheduleTimeoutCheck() {
-        guard timeoutTimer == nil, let due = ([requestInFlight].compactMap { $0 } + queuedRequests).map(\.dueMs).min() else { return }
+        guard timeoutTimer == nil, let due = ([requestInFlight].compactMap { $0 } + queuedRequests).map(\.dueMs).min()
+        else { return }
         timeoutTimer = context.loop.after(milliseconds: max(1, due - EventLoop.nowMs())) { [weak self] in
             guard let self else { return }
             self.timeoutTimer = nil

@@ -1,7 +1,8 @@
 /// Decides when a slave's database receives the transactions that it may apply.
 ///
-/// Under load, the pacer lets transactions accumulate briefly, so that they can be merged. It never delays a lone transaction. The sizes of
-/// the backlog and of a merge follow the database's speed, so that even a slow one reports progress often and can be stopped soon.
+/// Under load, the pacer lets transactions accumulate briefly, so that they can be merged. It never delays a lone
+/// transaction. The sizes of the backlog and of a merge follow the database's speed, so that even a slow one reports
+/// progress often and can be stopped soon.
 package struct ApplyPacer: Sendable {
     package static let gatherMs: Int = 20
     private static let gatheringPerSecond: Int = 300
@@ -43,7 +44,10 @@ package struct ApplyPacer: Sendable {
         recordApplied(applied, nowMs: nowMs)
         if limit > availableSequence { rate.record(Int(min(limit - availableSequence, 1 << 32)), nowMs: nowMs) }
         availableSequence = limit
-        let available = min(limit, max(releasedSequence, applied + UInt64(count(in: Self.unappliedMs, Self.unappliedCounts))))
+        let available = min(
+            limit,
+            max(releasedSequence, applied + UInt64(count(in: Self.unappliedMs, Self.unappliedCounts)))
+        )
         let remainingMs = releasedAtMs + Self.gatherMs - nowMs
         if available > releasedSequence {
             if !isUrgent, remainingMs > 0, rate.perSecond >= Self.gatheringPerSecond { return remainingMs }

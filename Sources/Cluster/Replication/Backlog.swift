@@ -1,7 +1,8 @@
 package import ClusterModel
 
-/// Estimates how many bytes of the log a slave has not applied. Transactions that arrived between two samples of the journal are assumed to
-/// be of equal size. Transactions that have not arrived yet are assumed to be as large as the latest ones.
+/// Estimates how many bytes of the log a slave has not applied. Transactions that arrived between two samples of the
+/// journal are assumed to be of equal size. Transactions that have not arrived yet are assumed to be as large as the
+/// latest ones.
 package struct Backlog: Sendable {
     private static let sampledRangesMax = 1024
 
@@ -13,12 +14,19 @@ package struct Backlog: Sendable {
 
     package mutating func takeSample(at index: JournalIndex, applied: Position) {
         defer { lastSampledSegment = index.segments.last }
-        guard let before = lastSampledSegment, let same = index.segment(number: before.number), same.startsAfter == before.startsAfter,
-            before.sizeBytes <= same.sizeBytes,
+        guard let before = lastSampledSegment, let same = index.segment(number: before.number),
+            same.startsAfter == before.startsAfter, before.sizeBytes <= same.sizeBytes,
             sampledRanges.count < Self.sampledRangesMax
         else { return sampledRanges = index.segments.filter { $0.startsAfter < $0.lastPosition } }
-        let rest = JournalSegment(number: same.number, after: before.lastPosition, last: same.lastPosition, bytes: same.sizeBytes - before.sizeBytes)
-        sampledRanges += ([rest] + index.segments.filter { $0.number > same.number }).filter { $0.startsAfter < $0.lastPosition }
+        let rest = JournalSegment(
+            number: same.number,
+            after: before.lastPosition,
+            last: same.lastPosition,
+            bytes: same.sizeBytes - before.sizeBytes
+        )
+        sampledRanges += ([rest] + index.segments.filter { $0.number > same.number }).filter {
+            $0.startsAfter < $0.lastPosition
+        }
         sampledRanges.removeFirst(sampledRanges.dropLast().prefix { $0.lastPosition <= applied }.count)
     }
 

@@ -1,6 +1,7 @@
 /// The way in which a slave applies a transaction that updates or deletes many rows of one table.
 ///
-/// Without a unique key, the database scans for each row, so the cost is quadratic. An index makes it linear, but must be built first.
+/// Without a unique key, the database scans for each row, so the cost is quadratic. An index makes it linear, but must
+/// be built first.
 package enum BulkApplyMethod: Equatable, Sendable {
     /// The table needs no index, or cannot have one.
     case plain

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The control frames waiting for a blocked link to a slave. Only the newest frame of each kind is kept, because it supersedes the others.
+/// The control frames waiting for a blocked link to a slave. Only the newest frame of each kind is kept, because it
+/// supersedes the others.
 package struct CoalescedControlFrames: Sendable {
     package var memberListText: String?
     package var commitLimit: CommitLimit?
@@ -11,6 +12,8 @@ package struct CoalescedControlFrames: Sendable {
     /// Removes and returns all pending frames.
     package mutating func takeFrames() -> [Frame] {
         defer { self = CoalescedControlFrames() }
-        return [memberListText.map { .members($0) }, commitLimit.map { .committed($0) }, heartbeat.map { .heartbeat($0) }].compactMap { $0 }
+        return [
+            memberListText.map { .members($0) }, commitLimit.map { .committed($0) }, heartbeat.map { .heartbeat($0) },
+        ].compactMap { $0 }
     }
 }

@@ -37,7 +37,8 @@ package struct EventRing: Sendable {
 
     /// Returns nil if the batch was dropped or does not exist yet.
     package func batch(_ number: Int) -> Batch? {
-        number >= firstBatchNumber && number < nextBatchNumber ? batches[droppedSlotCount + number - firstBatchNumber] : nil
+        number >= firstBatchNumber && number < nextBatchNumber
+            ? batches[droppedSlotCount + number - firstBatchNumber] : nil
     }
 
     package mutating func dropFirst() {
@@ -46,7 +47,11 @@ package struct EventRing: Sendable {
         startsAfter = oldest.lastTransaction
         startsMidTransaction = oldest.endsMidTransaction
         totalBytes -= oldest.frame.count
-        batches[droppedSlotCount] = Batch(frame: [], lastTransaction: oldest.lastTransaction, endsMidTransaction: oldest.endsMidTransaction)
+        batches[droppedSlotCount] = Batch(
+            frame: [],
+            lastTransaction: oldest.lastTransaction,
+            endsMidTransaction: oldest.endsMidTransaction
+        )
         droppedSlotCount += 1
         firstBatchNumber += 1
         // Compact only occasionally, because each compaction moves all remaining batches.
@@ -55,7 +60,8 @@ package struct EventRing: Sendable {
         droppedSlotCount = 0
     }
 
-    /// Returns the number of the next batch for a reader that has everything up to `position`, or nil if no batch starts there.
+    /// Returns the number of the next batch for a reader that has everything up to `position`, or nil if no batch
+    /// starts there.
     package func batchNumberAfter(of position: Position) -> Int? {
         if position == startsAfter, !startsMidTransaction { return firstBatchNumber }
         var low = droppedSlotCount
@@ -65,7 +71,9 @@ package struct EventRing: Sendable {
             if batches[middle].lastTransaction < position { low = middle + 1 } else { high = middle }
         }
         // Among batches with the same last transaction, only the first can end exactly at that transaction's end.
-        guard low < batches.count, batches[low].lastTransaction == position, !batches[low].endsMidTransaction else { return nil }
+        guard low < batches.count, batches[low].lastTransaction == position, !batches[low].endsMidTransaction else {
+            return nil
+        }
         return firstBatchNumber + low - droppedSlotCount + 1
     }
 }

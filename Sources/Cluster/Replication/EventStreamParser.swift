@@ -3,8 +3,8 @@ import ClusterModel
 
 /// Parses the master's event stream, which may be split at any byte, and returns the actions to perform on the journal.
 ///
-/// A large event is forwarded in pieces, so it is never buffered whole and stalls nothing. Its transaction counts as complete only after
-/// the last byte has arrived and the checksum is valid.
+/// A large event is forwarded in pieces, so it is never buffered whole and stalls nothing. Its transaction counts as
+/// complete only after the last byte has arrived and the checksum is valid.
 struct EventStreamParser: Sendable {
     private let checksum: Checksum
     private var groupTracker = GroupTracker()
@@ -25,9 +25,10 @@ struct EventStreamParser: Sendable {
         groupTracker.reset()
     }
 
-    /// Unless `isMore` is set, the bytes start a new event, and any incomplete earlier event is dropped. If this throws, the caller must
-    /// still perform the actions added so far.
-    mutating func consume(_ bytes: [UInt8], isMore: Bool, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) {
+    /// Unless `isMore` is set, the bytes start a new event, and any incomplete earlier event is dropped. If this
+    /// throws, the caller must still perform the actions added so far.
+    mutating func consume(_ bytes: [UInt8], isMore: Bool, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal)
+    {
         if !isMore, partialEvent != nil || !eventPrefix.isEmpty {
             eventPrefix = []
             partialEvent = nil
@@ -52,8 +53,11 @@ struct EventStreamParser: Sendable {
     }
 
     /// Returns false if more input is needed.
-    private mutating func parseNextEvent(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) -> Bool
-    {
+    private mutating func parseNextEvent(
+        _ events: [UInt8],
+        _ scan: inout Scan,
+        _ actions: inout [ReceiverMachine.Action]
+    ) throws(LinkRefusal) -> Bool {
         if partialEvent != nil {
             try continueEvent(events, &scan)
             return true
@@ -64,8 +68,11 @@ struct EventStreamParser: Sendable {
         switch step {
         case .success(.groupBegan(let gtid)) where isWhole:
             try validateNextGTID(gtid)
-            // Each append covers only one writer, because the journal's history records only the last transaction of an append.
-            if let through = scan.lastCompletedGTID, through.serverID != gtid.serverID { emitAppendAction(events, &scan, &actions) }
+            // Each append covers only one writer, because the journal's history records only the last transaction of an
+            // append.
+            if let through = scan.lastCompletedGTID, through.serverID != gtid.serverID {
+                emitAppendAction(events, &scan, &actions)
+            }
             scan.end = at + bytes
         case .success(.groupContinued):
             scan.end = at + bytes
@@ -85,7 +92,8 @@ struct EventStreamParser: Sendable {
         case .success(.groupBegan), .success(.formatDescription), .success(.ignored):
             throw LinkRefusal(.badStream, BinlogError.tooLarge(bytes: header.eventBytes).description)
         case .failure(.groupInterrupted):
-            // The master's database crashed while writing this transaction. Drop it; the next step parses the current event again.
+            // The master's database crashed while writing this transaction. Drop it; the next step parses the current
+            // event again.
             emitAppendAction(events, &scan, &actions)
             actions.append(.dropOpenGroup)
         case .failure(let error):
@@ -94,14 +102,20 @@ struct EventStreamParser: Sendable {
         return true
     }
 
-    /// Returns the event's header, the number of its bytes available, and its classification, or nil if too few bytes are available.
-    private mutating func classify(_ events: [UInt8], _ at: Int) throws(LinkRefusal) -> (EventHeader, Int, Result<EventStep, BinlogError>)? {
+    /// Returns the event's header, the number of its bytes available, and its classification, or nil if too few bytes
+    /// are available.
+    private mutating func classify(_ events: [UInt8], _ at: Int) throws(LinkRefusal) -> (
+        EventHeader, Int, Result<EventStep, BinlogError>
+    )? {
         var groups = self.groupTracker
         defer { self.groupTracker = groups }
-        return try events.withUnsafeBytes { bytes -> Result<(EventHeader, Int, Result<EventStep, BinlogError>)?, LinkRefusal> in
+        return try events.withUnsafeBytes {
+            bytes -> Result<(EventHeader, Int, Result<EventStep, BinlogError>)?, LinkRefusal> in
             let rest = UnsafeRawBufferPointer(rebasing: bytes[at...])
             guard let header = EventHeader(rest) else { return .success(nil) }
-            guard header.eventBytes >= EventHeader.byteCount else { return .failure(LinkRefusal(.badStream, BinlogError.truncated.description)) }
+            guard header.eventBytes >= EventHeader.byteCount else {
+                return .failure(LinkRefusal(.badStream, BinlogError.truncated.description))
+            }
             let event = UnsafeRawBufferPointer(rebasing: rest.prefix(header.eventBytes))
             let isWhole = event.count == header.eventBytes
             guard isWhole || event.count >= GroupTracker.prefixBytesMin else { return .success(nil) }
@@ -138,19 +152,33 @@ struct EventStreamParser: Sendable {
 
     private func validateNextGTID(_ gtid: GTID) throws(LinkRefusal) {
         guard gtid.domain == 0 else {
-            throw LinkRefusal(.badStream, "transaction \(gtid) is not of domain 0: the master's database must keep gtid_domain_id=0")
+            throw LinkRefusal(
+                .badStream,
+                "transaction \(gtid) is not of domain 0: the master's database must keep gtid_domain_id=0"
+            )
         }
         guard gtid.sequence > lastTransaction.sequence else {
-            throw LinkRefusal(.badStream, "transaction \(gtid) came after \(lastTransaction): the master's binlog goes backwards")
+            throw LinkRefusal(
+                .badStream,
+                "transaction \(gtid) came after \(lastTransaction): the master's binlog goes backwards"
+            )
         }
-        // On a gap, close the link. The master resends the missing transaction over the next link, or reports that its binlog lacks it.
-        guard lastTransaction.isFollowed(by: gtid) else { throw LinkRefusal(.badStream, BinlogError.gap(gtid, after: lastTransaction).description) }
+        // On a gap, close the link. The master resends the missing transaction over the next link, or reports that its
+        // binlog lacks it.
+        guard lastTransaction.isFollowed(by: gtid) else {
+            throw LinkRefusal(.badStream, BinlogError.gap(gtid, after: lastTransaction).description)
+        }
     }
 
-    private func parseFormatDescription(_ events: [UInt8], _ at: Int, _ header: EventHeader) throws(LinkRefusal) -> FormatDescription {
+    private func parseFormatDescription(_ events: [UInt8], _ at: Int, _ header: EventHeader) throws(LinkRefusal)
+        -> FormatDescription
+    {
         let result = events.withUnsafeBytes { bytes in
             Result { () throws(BinlogError) in
-                try FormatDescription(event: UnsafeRawBufferPointer(rebasing: bytes[at..<(at + header.eventBytes)]), checksum: checksum)
+                try FormatDescription(
+                    event: UnsafeRawBufferPointer(rebasing: bytes[at..<(at + header.eventBytes)]),
+                    checksum: checksum
+                )
             }
         }
         switch result {
@@ -163,7 +191,13 @@ struct EventStreamParser: Sendable {
         if scan.end > scan.start {
             let whole = scan.start == 0 && scan.end == events.count
             let bytes = whole ? events : Array(events[scan.start..<scan.end])
-            actions.append(.append(bytes, through: scan.lastCompletedGTID, wholeBytes: scan.lastTransactionEnd.map { $0 - scan.start } ?? 0))
+            actions.append(
+                .append(
+                    bytes,
+                    through: scan.lastCompletedGTID,
+                    wholeBytes: scan.lastTransactionEnd.map { $0 - scan.start } ?? 0
+                )
+            )
         }
         scan.start = scan.end
         scan.lastTransactionEnd = nil

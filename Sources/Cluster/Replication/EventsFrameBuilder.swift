@@ -15,20 +15,24 @@ package struct EventsFrameBuilder: Sendable {
         bytes.append(contentsOf: event)
     }
 
-    /// Returns the finished frame and resets the builder. `pack` compresses the events, or returns nil if that is not worthwhile.
+    /// Returns the finished frame and resets the builder. `pack` compresses the events, or returns nil if that is not
+    /// worthwhile.
     package mutating func finishFrame(_ pack: (UnsafeRawBufferPointer) -> [UInt8]?) -> [UInt8] {
         guard eventBytes <= Frame.compressedEventBytesMax else { return finishFrame() }
         let packed = bytes.withUnsafeBytes { pack(UnsafeRawBufferPointer(rebasing: $0.dropFirst(Frame.headerBytes))) }
         guard let packed else { return finishFrame() }
         var frame: [UInt8] = []
-        Frame.packedEvents(count: UInt32(eventBytes), isMore: bytes[4] == Frame.Kind.moreEvents.rawValue, packed).encode(into: &frame)
+        Frame.packedEvents(count: UInt32(eventBytes), isMore: bytes[4] == Frame.Kind.moreEvents.rawValue, packed)
+            .encode(into: &frame)
         bytes = []
         return frame
     }
 
     /// Returns the finished frame uncompressed and resets the builder.
     package mutating func finishFrame() -> [UInt8] {
-        withUnsafeBytes(of: UInt32(bytes.count - 4).littleEndian) { length in for (index, byte) in length.enumerated() { bytes[index] = byte } }
+        withUnsafeBytes(of: UInt32(bytes.count - 4).littleEndian) { length in
+            for (index, byte) in length.enumerated() { bytes[index] = byte }
+        }
         defer { bytes = [] }
         return bytes
     }
@@ -46,7 +50,8 @@ package struct PendingEventsFrame: Sendable {
     /// Returns the length of the next frame, given a target length. A compressed frame cannot be split.
     package func nextFrameBytes(upTo bytes: Int) -> Int {
         let left = frame.count - sentOffset + Frame.headerBytes
-        return Frame.Kind(rawValue: frame[4])?.isCompressedLog ?? false ? left : min(left, max(bytes, 2 * Frame.headerBytes))
+        return Frame.Kind(rawValue: frame[4])?.isCompressedLog ?? false
+            ? left : min(left, max(bytes, 2 * Frame.headerBytes))
     }
 
     /// Appends the next frame, of the given length, to `out`.

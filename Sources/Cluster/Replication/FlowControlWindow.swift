@@ -1,7 +1,8 @@
-/// The flow-control window: limits the log bytes in flight to what a slave consumes in a fraction of an election timeout.
+/// The flow-control window: limits the log bytes in flight to what a slave consumes in a fraction of an election
+/// timeout.
 ///
-/// A heartbeat queues behind all data sent before it, in buffers on this node, in the network or on the slave. The window keeps that delay
-/// short on any link. Data that the slave has no room for stays on this node.
+/// A heartbeat queues behind all data sent before it, in buffers on this node, in the network or on the slave. The
+/// window keeps that delay short on any link. Data that the slave has no room for stays on this node.
 package struct FlowControlWindow: Sendable {
     /// The window size on the slowest link.
     package static let bytesMin = 32 << 10
@@ -32,7 +33,9 @@ package struct FlowControlWindow: Sendable {
     package var pieceBytesMax: Int { windowBytes / 2 }
 
     /// Whether this many more bytes may be sent now.
-    package func hasRoom(_ bytes: Int) -> Bool { inFlightBytes + bytes <= windowBytes || inFlightBytes < Self.ackIntervalBytes }
+    package func hasRoom(_ bytes: Int) -> Bool {
+        inFlightBytes + bytes <= windowBytes || inFlightBytes < Self.ackIntervalBytes
+    }
 
     package mutating func sent(_ bytes: Int, nowMs: Int) {
         // After an idle period, earlier measurements say little about the link.

@@ -15,8 +15,9 @@ extension Frame {
 
     enum Kind: UInt8 {
         case challenge = 1
-        case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
-            snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
+        case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted,
+            snapshotQueued, snapshotData, snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt,
+            members, moreEvents, packedMoreEvents, profile
         case message, features
 
         var carriesLogEvents: Bool { self == .events || self == .moreEvents || isCompressedLog }
@@ -160,7 +161,11 @@ extension Frame {
         var r = ByteReader(bytes)
         if kind.isCompressedLog {
             guard let count = r.readInteger(UInt32.self), count <= compressedEventBytesMax else { return nil }
-            return .packedEvents(count: count, isMore: kind == .packedMoreEvents, Array(bytes[MemoryLayout<UInt32>.size...]))
+            return .packedEvents(
+                count: count,
+                isMore: kind == .packedMoreEvents,
+                Array(bytes[MemoryLayout<UInt32>.size...])
+            )
         }
         guard let frame = readPayload(kind, &r), r.isAtEnd else { return nil }
         return frame
@@ -173,18 +178,38 @@ extension Frame {
                 let epoch = r.readInteger(UInt64.self),
                 let secured = r.readInteger(UInt8.self), let nonce = r.readBytes(max: 64)
             else { return nil }
-            return .challenge(Challenge(cluster: cluster, master: master, epoch: Epoch(rawValue: epoch), secured: secured != 0, nonce: nonce))
+            return .challenge(
+                Challenge(
+                    cluster: cluster,
+                    master: master,
+                    epoch: Epoch(rawValue: epoch),
+                    secured: secured != 0,
+                    nonce: nonce
+                )
+            )
         case .hello:
-            guard let cluster = r.readString(), let uuid = r.readString(max: 64), let address = r.readString(), let id = r.readInteger(UInt32.self),
-                let nonce = r.readBytes(max: 64), let proof = r.readBytes(max: 64), let isWitness = r.readInteger(UInt8.self)
+            guard let cluster = r.readString(), let uuid = r.readString(max: 64), let address = r.readString(),
+                let id = r.readInteger(UInt32.self), let nonce = r.readBytes(max: 64), let proof = r.readBytes(max: 64),
+                let isWitness = r.readInteger(UInt8.self)
             else { return nil }
-            return .hello(Hello(cluster: cluster, uuid: uuid, id: id, address: address, nonce: nonce, proof: proof, isWitness: isWitness != 0))
+            return .hello(
+                Hello(
+                    cluster: cluster,
+                    uuid: uuid,
+                    id: id,
+                    address: address,
+                    nonce: nonce,
+                    proof: proof,
+                    isWitness: isWitness != 0
+                )
+            )
         case .welcome:
-            guard let id = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let proof = r.readBytes(max: 64) else { return nil }
+            guard let id = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let proof = r.readBytes(max: 64)
+            else { return nil }
             return .welcome(Welcome(id: id, proof: proof))
         case .refused:
-            guard let reason = r.readInteger(UInt8.self).flatMap(LinkRefusal.Reason.init(rawValue:)), let explanation = r.readString(max: 4096),
-                let master = r.readString()
+            guard let reason = r.readInteger(UInt8.self).flatMap(LinkRefusal.Reason.init(rawValue:)),
+                let explanation = r.readString(max: 4096), let master = r.readString()
             else { return nil }
             return .refused(LinkRefusal(reason, explanation, master: master))
         case .resume: return r.readGTIDList().map { .resume($0) }
@@ -195,7 +220,9 @@ extension Frame {
         case .features: return r.readFields().map { .features($0.compactMap { $0.map(Feature.init) }) }
         case .readIndex: return r.readInteger(UInt64.self).map { .readIndex($0) }
         case .readAnswer:
-            guard let number = r.readInteger(UInt64.self), let position = r.readPosition(), let refusal = r.readString(max: 4096) else { return nil }
+            guard let number = r.readInteger(UInt64.self), let position = r.readPosition(),
+                let refusal = r.readString(max: 4096)
+            else { return nil }
             return .readAnswer(number, position, refusal: refusal)
         case .committed: return r.readCommitLimit().map { .committed($0) }
         case .ask: return r.readFields().map { .ask($0) }
@@ -212,14 +239,22 @@ extension Frame {
             let cause = name.endIndex == state.endIndex ? nil : String(state[name.endIndex...].dropFirst())
             return .ack(
                 Ack(
-                    received: received, applied: applied, state: MemberState(name: String(name)), cause: cause, heartbeat: heartbeat,
-                    members: members, taken: taken))
+                    received: received,
+                    applied: applied,
+                    state: MemberState(name: String(name)),
+                    cause: cause,
+                    heartbeat: heartbeat,
+                    members: members,
+                    taken: taken
+                )
+            )
         case .snapshotWanted:
             if r.isAtEnd { return .snapshotWanted(.physical) }
             return r.readInteger(UInt8.self).flatMap(SnapshotKind.init(rawValue:)).map { .snapshotWanted($0) }
         case .snapshotQueued: return r.readInteger(UInt32.self).map { .snapshotQueued(ahead: $0) }
         case .snapshotDone:
-            guard let bytes = r.readInteger(UInt64.self), let digest = r.readBytes(max: 16), digest.count == 16, let position = r.readPosition()
+            guard let bytes = r.readInteger(UInt64.self), let digest = r.readBytes(max: 16), digest.count == 16,
+                let position = r.readPosition()
             else {
                 return nil
             }
@@ -228,8 +263,8 @@ extension Frame {
     }
 
     private static func heartbeat(_ r: inout ByteReader) -> Frame? {
-        guard let position = r.readPosition(), let committed = r.readCommitLimit(), let number = r.readInteger(UInt64.self),
-            let clock = r.readInteger(UInt64.self),
+        guard let position = r.readPosition(), let committed = r.readCommitLimit(),
+            let number = r.readInteger(UInt64.self), let clock = r.readInteger(UInt64.self),
             let count = r.readInteger(UInt32.self),
             count <= heartbeatNodesMax
         else { return nil }
@@ -238,7 +273,9 @@ extension Frame {
             guard let node = r.readNodeStatus() else { return nil }
             nodes.append(node)
         }
-        return .heartbeat(Heartbeat(position: position, committed: committed, number: number, clockMs: clock, nodes: nodes))
+        return .heartbeat(
+            Heartbeat(position: position, committed: committed, number: number, clockMs: clock, nodes: nodes)
+        )
     }
 }
 
@@ -284,15 +321,21 @@ extension ByteReader {
     }
 
     fileprivate mutating func readNodeStatus() -> NodeStatus? {
-        guard let id = readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let role = readString().flatMap(NodeKind.init(rawValue:)),
-            let address = readString(),
-            let state = readString(), let received = readPosition(), let applied = readPosition(), let lag = readInteger(Int64.self),
-            let seen = readInteger(Int64.self)
+        guard let id = readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)),
+            let role = readString().flatMap(NodeKind.init(rawValue:)), let address = readString(),
+            let state = readString(), let received = readPosition(), let applied = readPosition(),
+            let lag = readInteger(Int64.self), let seen = readInteger(Int64.self)
         else { return nil }
         return NodeStatus(
-            id: id, role: role, address: address, state: MemberState(name: state), received: received, applied: applied,
+            id: id,
+            role: role,
+            address: address,
+            state: MemberState(name: state),
+            received: received,
+            applied: applied,
             lagMs: lag < 0 ? nil : Int(lag),
-            lastSeenMs: seen < 0 ? nil : Int(seen))
+            lastSeenMs: seen < 0 ? nil : Int(seen)
+        )
     }
 }
 
@@ -323,10 +366,16 @@ package struct FrameReader: Sendable {
     package mutating func next() throws(LinkRefusal) -> Frame? {
         guard pendingBytes >= Frame.headerBytes else { return nil }
         let (count, kind) = buffer.withUnsafeBytes {
-            (Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: readOffset, as: UInt32.self))), $0[readOffset + 4])
+            (
+                Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: readOffset, as: UInt32.self))),
+                $0[readOffset + 4]
+            )
         }
         guard count >= 1, count <= Frame.bytesMax else {
-            throw LinkRefusal(.badFrame, "a frame of \(count) bytes and kind \(kind) is not valid in this version of ddbnode")
+            throw LinkRefusal(
+                .badFrame,
+                "a frame of \(count) bytes and kind \(kind) is not valid in this version of ddbnode"
+            )
         }
         guard pendingBytes >= 4 + count else { return nil }
         let fields = (readOffset + 5)..<(readOffset + 4 + count)

@@ -12,15 +12,19 @@ package enum Frame: Equatable, Sendable {
     case welcome(Welcome)
     /// Either direction: the reason that the sender is about to close the link.
     case refused(LinkRefusal)
-    /// Slave to master: requests the log. Lists the last transaction of each known writer of the slave's log, oldest first.
+    /// Slave to master: requests the log. Lists the last transaction of each known writer of the slave's log, oldest
+    /// first.
     case resume([GTID])
-    /// Master to slave: the last transaction common to both logs. The slave discards anything after it, and the stream resumes there.
+    /// Master to slave: the last transaction common to both logs. The slave discards anything after it, and the stream
+    /// resumes there.
     case resumeAt(Position)
     /// Master to slave: the member list, serialized as text.
     case members(String)
-    /// Either direction, from protocol version 2 on. The master sends its profile after the hello, and the slave responds with its own.
+    /// Either direction, from protocol version 2 on. The master sends its profile after the hello, and the slave
+    /// responds with its own.
     case profile(NodeProfile)
-    /// Master to slave: binlog events as the database logged them. Starts at an event boundary; the last event may continue in later frames.
+    /// Master to slave: binlog events as the database logged them. Starts at an event boundary; the last event may
+    /// continue in later frames.
     case events([UInt8])
     /// Master to slave: the bytes that follow the previous frame, which may have ended inside an event.
     case moreEvents([UInt8])
@@ -70,7 +74,8 @@ package enum Frame: Equatable, Sendable {
     case requestFailed([String?])
     /// A `PeerRequest` or a `PeerReply` as JSON. The three frames above are those of release 0.3.0.
     case message([UInt8])
-    /// A server of peer requests sends this before `welcome`, unless the client speaks only the protocol of release 0.3.0.
+    /// A server of peer requests sends this before `welcome`, unless the client speaks only the protocol of release
+    /// 0.3.0.
     case features([Feature])
 
     package struct Challenge: Equatable, Sendable {
@@ -79,7 +84,8 @@ package enum Frame: Equatable, Sendable {
         package var epoch: Epoch
         /// Whether the master has a cluster secret and requires a proof.
         package var requiresSecret: Bool
-        /// 32 random bytes, then the UUID of the master's data directory. Earlier releases omit the UUID and treat it as more random bytes.
+        /// 32 random bytes, then the UUID of the master's data directory. Earlier releases omit the UUID and treat it
+        /// as more random bytes.
         package var nonce: [UInt8]
 
         private static let nonceRandomBytes = 32
@@ -118,7 +124,13 @@ package enum Frame: Equatable, Sendable {
         package var isWitness: Bool
 
         package init(
-            cluster: String, uuid: String, id: UInt32, address: String, nonce: [UInt8], proof: [UInt8], isWitness: Bool = false
+            cluster: String,
+            uuid: String,
+            id: UInt32,
+            address: String,
+            nonce: [UInt8],
+            proof: [UInt8],
+            isWitness: Bool = false
         ) {
             self.isWitness = isWitness
             self.clusterName = cluster
@@ -170,11 +182,17 @@ package enum Frame: Equatable, Sendable {
         package var lastHeartbeatNumber: UInt64
         /// Identifies the member list that the slave has stored.
         package var memberListStamp: String
-        /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlowControlWindow`.
+        /// The total bytes of events frames that the slave has consumed on this link, for flow control. See
+        /// `FlowControlWindow`.
         package var consumedBytes: UInt64
 
         package init(
-            received: Position, applied: Position, state: MemberState, cause: String? = nil, heartbeat: UInt64, members: String = "",
+            received: Position,
+            applied: Position,
+            state: MemberState,
+            cause: String? = nil,
+            heartbeat: UInt64,
+            members: String = "",
             taken: UInt64 = 0
         ) {
             self.consumedBytes = taken
@@ -232,7 +250,11 @@ package struct LinkRefusal: Error, Equatable, Sendable {
     /// The refusal of a plaintext connection, sent to nodes without the cluster secret and to earlier versions.
     package static let tlsRequired = LinkRefusal(
         .secretMissing,
-        "this cluster requires TLS and the cluster secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
+        """
+        this cluster requires TLS and the cluster secret; a ddbnode build older than 0543cd3 has no TLS: stop all \
+        nodes to upgrade it
+        """
+    )
 
     package init(_ reason: Reason, _ explanation: String, master: String = "") {
         self.reason = reason

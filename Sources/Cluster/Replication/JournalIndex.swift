@@ -28,7 +28,8 @@ package struct JournalSegment: Equatable, Sendable {
 package struct JournalIndex: Equatable, Sendable {
     package private(set) var segments: [JournalSegment]
 
-    /// Returns nil if the segments are not contiguous, which means that a file is missing or belongs to another journal.
+    /// Returns nil if the segments are not contiguous, which means that a file is missing or belongs to another
+    /// journal.
     package init?(_ segments: [JournalSegment]) {
         for (a, b) in zip(segments, segments.dropFirst()) {
             guard a.number + 1 == b.number, a.lastPosition == b.startsAfter else { return nil }
@@ -45,7 +46,8 @@ package struct JournalIndex: Equatable, Sendable {
     package var startsAfter: Position? { segments.first?.startsAfter }
     package var totalBytes: Int { segments.reduce(0) { $0 + $1.sizeBytes } }
 
-    /// Returns the segment in which a reader that has everything up to `position` continues, or nil if `position` is outside the journal.
+    /// Returns the segment in which a reader that has everything up to `position` continues, or nil if `position` is
+    /// outside the journal.
     package func segment(after position: Position) -> JournalSegment? {
         guard let lastPosition, let startsAfter, startsAfter <= position, position <= lastPosition else { return nil }
         return segments.last { $0.startsAfter <= position }
@@ -55,7 +57,9 @@ package struct JournalIndex: Equatable, Sendable {
 
     package mutating func appendSegment(_ segment: JournalSegment) {
         precondition(
-            segments.last.map { $0.number + 1 == segment.number && $0.lastPosition == segment.startsAfter } ?? true, "segments are contiguous")
+            segments.last.map { $0.number + 1 == segment.number && $0.lastPosition == segment.startsAfter } ?? true,
+            "segments are contiguous"
+        )
         segments.append(segment)
     }
 
@@ -76,5 +80,7 @@ package struct JournalIndex: Equatable, Sendable {
     }
 
     /// Whether `purge` would remove anything.
-    package func canPurge(upTo position: Position) -> Bool { segments.count > 1 && segments[0].lastPosition <= position }
+    package func canPurge(upTo position: Position) -> Bool {
+        segments.count > 1 && segments[0].lastPosition <= position
+    }
 }

@@ -15,13 +15,15 @@ package struct LagTracker: Sendable {
         }
         samples.append((position, nowMs))
         guard samples.count > Self.samplesMax else { return }
-        // Thin out older samples. The measured lag stays accurate to within 1/16, and a year of lag needs only about 600 samples.
+        // Thin out older samples. The measured lag stays accurate to within 1/16, and a year of lag needs only about
+        // 600 samples.
         samples = samples.reduce(into: []) { kept, next in
             if kept.last.map({ next.atMs - $0.atMs >= (nowMs - next.atMs) / 32 }) ?? true { kept.append(next) }
         }
     }
 
-    /// Returns the milliseconds since the master reached the first position that a node at `applied` lacks, or 0 if none is known.
+    /// Returns the milliseconds since the master reached the first position that a node at `applied` lacks, or 0 if
+    /// none is known.
     package mutating func lagMs(of applied: Position, master: Position, nowMs: Int) -> Int {
         guard applied < master else { return 0 }
         guard let first = samples.first(where: { applied < $0.position }) else { return 0 }

@@ -12,7 +12,10 @@ package struct LinkIdentity: Sendable {
     private var proofDomain = "link"
 
     package init(
-        cluster: String, uuid: String = "", prove: (@Sendable ([UInt8]) -> [UInt8])?, equal: @escaping @Sendable ([UInt8], [UInt8]) -> Bool
+        cluster: String,
+        uuid: String = "",
+        prove: (@Sendable ([UInt8]) -> [UInt8])?,
+        equal: @escaping @Sendable ([UInt8], [UInt8]) -> Bool
     ) {
         self.clusterName = cluster
         self.uuid = uuid
@@ -27,16 +30,24 @@ package struct LinkIdentity: Sendable {
         return identity
     }
 
-    /// Returns the accepting side's first frame. `random` must be 32 random bytes that are used only for this connection.
+    /// Returns the accepting side's first frame. `random` must be 32 random bytes that are used only for this
+    /// connection.
     func makeChallenge(_ own: NodeID, _ epoch: Epoch, random: [UInt8]) -> Frame.Challenge {
         Frame.Challenge(
-            cluster: clusterName, master: own, epoch: epoch, secured: computeProof != nil, nonce: Frame.Challenge.nonce(random, uuid: uuid))
+            cluster: clusterName,
+            master: own,
+            epoch: epoch,
+            secured: computeProof != nil,
+            nonce: Frame.Challenge.nonce(random, uuid: uuid)
+        )
     }
 
-    /// Whether the challenge comes from a build before commit 0543cd3. Those builds do not send the UUID of their data directory.
+    /// Whether the challenge comes from a build before commit 0543cd3. Those builds do not send the UUID of their data
+    /// directory.
     func isOfEarlyRelease(_ challenge: Frame.Challenge) -> Bool { challenge.uuid == nil && !uuid.isEmpty }
 
-    /// The slave's proof of the secret covers its identity and both nonces, so that the handshake cannot be altered or replayed.
+    /// The slave's proof of the secret covers its identity and both nonces, so that the handshake cannot be altered or
+    /// replayed.
     func slaveProof(_ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [UInt8] {
         computeProof?(handshakeTranscript("slave", challenge, hello, id: hello.id)) ?? []
     }
@@ -46,9 +57,13 @@ package struct LinkIdentity: Sendable {
         computeProof?(handshakeTranscript("master", challenge, hello, id: id.rawValue)) ?? []
     }
 
-    private func handshakeTranscript(_ side: String, _ challenge: Frame.Challenge, _ hello: Frame.Hello, id: UInt32) -> [UInt8] {
+    private func handshakeTranscript(_ side: String, _ challenge: Frame.Challenge, _ hello: Frame.Hello, id: UInt32)
+        -> [UInt8]
+    {
         var writer = ByteWriter()
-        for text in ["ddbnode \(proofDomain) 1", side, challenge.clusterName, hello.clusterName, hello.uuid, hello.address] {
+        for text in [
+            "ddbnode \(proofDomain) 1", side, challenge.clusterName, hello.clusterName, hello.uuid, hello.address,
+        ] {
             writer.writeString(text)
         }
         writer.writeInteger(challenge.master.rawValue)

@@ -2,8 +2,8 @@ package import ClusterModel
 
 /// The version of the protocol between nodes.
 ///
-/// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A format that all members
-/// must read may be used only once every member speaks the version that introduced it.
+/// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A
+/// format that all members must read may be used only once every member speaks the version that introduced it.
 package struct ProtocolVersion: Comparable, Hashable, Sendable {
     package let number: UInt8
 
@@ -30,9 +30,11 @@ extension Frame.Hello {
     }
 }
 
-/// A node's description of itself. Both ends of a link send theirs before the slave is admitted, and again whenever it changes.
+/// A node's description of itself. Both ends of a link send theirs before the slave is admitted, and again whenever it
+/// changes.
 ///
-/// The wire format is rows of name and value. A reader ignores names that it does not know, so a later release can add some.
+/// The wire format is rows of name and value. A reader ignores names that it does not know, so a later release can add
+/// some.
 package struct NodeProfile: Equatable, Sendable {
     private static let sharedSettingPrefix = "layout."
     private static let slaveSeriesPrefix: String = "series."
@@ -42,9 +44,11 @@ package struct NodeProfile: Equatable, Sendable {
     package var version: ProtocolVersion = .newestSupported
     /// The newest version that every member is known to speak. Only a master sets it.
     package var clusterVersion: ProtocolVersion?
-    /// The server settings that must be equal on all nodes, by name. It is empty until the sender's database has been up.
+    /// The server settings that must be equal on all nodes, by name. It is empty until the sender's database has been
+    /// up.
     package var sharedSettings: [String: String] = [:]
-    /// Problem descriptions for `health`, or nil if there are none. A slave reports its own problems, a master those of the whole cluster.
+    /// Problem descriptions for `health`, or nil if there are none. A slave reports its own problems, a master those of
+    /// the whole cluster.
     package var healthProblem: String?
     /// Whether no client has read from this slave lately, so that it may receive the log in batches.
     package var hasNoReaders = false
@@ -62,7 +66,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var snapshotCount: Int?
     /// The fingerprint of the sender's copy of the cluster's configuration.
     package var configurationFingerprint: String?
-    /// Whether a slave has received its last transaction over a link. After a snapshot, and in release 0.3.0, this is false.
+    /// Whether a slave has received its last transaction over a link. After a snapshot, and in release 0.3.0, this is
+    /// false.
     package var hasJournalFiles: Bool = false
     /// Whether a slave asks to be a voter.
     package var wantsVote: Bool = true
@@ -101,8 +106,13 @@ package struct NodeProfile: Equatable, Sendable {
             case "site": isInPreferredSite = value == "preferred"
             case "series": series = ServerSeries(version: value)
             case _ where name.hasPrefix(Self.slaveSeriesPrefix):
-                if let id = NodeID(String(name.dropFirst(Self.slaveSeriesPrefix.count))) { slaveSeries[id] = ServerSeries(version: value) }
-            default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
+                if let id = NodeID(String(name.dropFirst(Self.slaveSeriesPrefix.count))) {
+                    slaveSeries[id] = ServerSeries(version: value)
+                }
+            default:
+                if name.hasPrefix(Self.sharedSettingPrefix) {
+                    sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value
+                }
             }
         }
     }
@@ -110,18 +120,21 @@ package struct NodeProfile: Equatable, Sendable {
     var wireRows: [[String?]] {
         let turn: String? = rebuildTurn.map { if case .node(let id) = $0 { "\(id)" } else { "-" } }
         let fixed: [[String?]] = [
-            ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", healthProblem],
-            ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
+            ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }],
+            ["problem", healthProblem], ["readers", hasNoReaders ? "none" : nil],
+            ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
-            ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"], ["site", isInPreferredSite ? "preferred" : nil],
-            ["journal", hasJournalFiles ? "yes" : nil], ["series", series?.description], ["definitions", definitionCursor],
-            ["shape", mismatchedTable],
+            ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"],
+            ["site", isInPreferredSite ? "preferred" : nil], ["journal", hasJournalFiles ? "yes" : nil],
+            ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
         ]
-        return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
+        return fixed.filter { $0[1] != nil }
+            + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
             + slaveSeries.sorted { $0.key < $1.key }.map { ["\(Self.slaveSeriesPrefix)\($0.key)", "\($0.value)"] }
     }
 
-    /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known to both agree.
+    /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known
+    /// to both agree.
     func refusal(of slave: NodeProfile) -> LinkRefusal? {
         let differences = sharedSettings.sorted { $0.key < $1.key }.compactMap { name, value in
             slave.sharedSettings[name].flatMap {
@@ -129,13 +142,20 @@ package struct NodeProfile: Equatable, Sendable {
             }
         }
         guard !differences.isEmpty else { return nil }
-        let advice = "give the slave's server the master's settings, and empty its data directory if its files were created with others"
+        let advice =
+            """
+            give the slave's server the master's settings, and empty its data directory if its files were created with \
+            others
+            """
         return LinkRefusal(.incompatible, "\(differences.joined(separator: ", ")); \(advice)")
     }
 }
 
 extension LinkRefusal {
-    /// The refusal for a release before 0.3.0. It uses a reason code that every release knows, so both nodes log the message.
+    /// The refusal for a release before 0.3.0. It uses a reason code that every release knows, so both nodes log the
+    /// message.
     package static let earlyRelease: LinkRefusal = LinkRefusal(
-        .badFrame, "the releases of these two nodes cannot run in one cluster: " + DDBVersion.upgradeAdvice)
+        .badFrame,
+        "the releases of these two nodes cannot run in one cluster: " + DDBVersion.upgradeAdvice
+    )
 }

@@ -17,12 +17,14 @@ package struct PendingSemiSyncAcks: Sendable {
     package mutating func trackEvent(_ event: UnsafeRawBufferPointer) {
         guard let header = EventHeader(event) else { return }
         if header.type == .rotate {
-            // Strip the 4-byte checksum from the file name. A rotate event has one even before checksums are negotiated.
+            // Strip the 4-byte checksum from the file name. A rotate event has one even before checksums are
+            // negotiated.
             let name = event.dropFirst(EventHeader.byteCount + 8).dropLast(4)
             binlogFileName = Array(name)
             offset = 0
         } else if header.endPosition != 0 {
-            // An event carries only the low 32 bits of the offset, but a single transaction can make a file larger than that.
+            // An event carries only the low 32 bits of the offset, but a single transaction can make a file larger than
+            // that.
             let low = UInt64(header.endPosition)
             let high = offset & ~0xffff_ffff
             offset = high + low < offset ? high + (1 << 32) + low : high + low
@@ -38,7 +40,8 @@ package struct PendingSemiSyncAcks: Sendable {
     /// Records that the transaction that ends at the current coordinates awaits an ack.
     package mutating func addWaitingCommit(_ position: Position) { waitingCommits.append((position, coordinates)) }
 
-    /// Returns the coordinates to acknowledge now that a quorum stores everything up to `position`, or nil if that releases no commit.
+    /// Returns the coordinates to acknowledge now that a quorum stores everything up to `position`, or nil if that
+    /// releases no commit.
     package mutating func release(upTo position: Position) -> BinlogCoordinates? {
         var last: BinlogCoordinates?
         while releasedCount < waitingCommits.count, waitingCommits[releasedCount].position <= position {

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one request at a time.
+/// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one
+/// request at a time.
 ///
 ///     challenged ──hello──► ready ──ask──► answering ──sendResponse()──► ready …
 ///                             └─snapshotWanted──► sendingSnapshot ──finishSnapshot()──► ready
@@ -32,7 +33,8 @@ package struct RPCServerMachine: Sendable {
     private var lastHeardMs: Int
     private let idleMsMax: Int
 
-    /// `nonce` must be 32 random bytes that are used only for this connection. A client that is idle for `idleMsMax` is disconnected.
+    /// `nonce` must be 32 random bytes that are used only for this connection. A client that is idle for `idleMsMax` is
+    /// disconnected.
     package init(_ identity: LinkIdentity, own: NodeID, epoch: Epoch, nonce: [UInt8], idleMsMax: Int, nowMs: Int) {
         self.identity = identity.forPeerRPC
         self.ownID = own
@@ -50,13 +52,21 @@ package struct RPCServerMachine: Sendable {
         case (.challenged, .hello(let hello)):
             guard hello.clusterName == identity.clusterName, hello.proof.isEmpty == (identity.computeProof == nil),
                 identity.constantTimeEquals(identity.slaveProof(challenge, hello), hello.proof)
-            else { return refuse(LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")) }
+            else {
+                return refuse(
+                    LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")
+                )
+            }
             guard hello.supportedVersions.newest >= .oldestSupported else { return refuse(.earlyRelease) }
             state = .ready
             clientHello = hello
-            let features: [Action] = hello.supportedVersions.newest > .oldestSupported ? [.send(.features(Feature.all))] : []
-            return features + [.send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))]
-        // A node also looks for a silent member at its configured master address. The client is not authenticated, so its text is not used.
+            let features: [Action] =
+                hello.supportedVersions.newest > .oldestSupported ? [.send(.features(Feature.all))] : []
+            return features + [
+                .send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))
+            ]
+        // A node also looks for a silent member at its configured master address. The client is not authenticated, so
+        // its text is not used.
         case (.challenged, .refused(let refusal)) where refusal.reason == .idTaken:
             state = .closed
             return [.close(LinkRefusal(.idTaken, "it was looking for another node at this address"))]
@@ -69,11 +79,11 @@ package struct RPCServerMachine: Sendable {
         case (.ready, .snapshotWanted(let kind)):
             state = .sendingSnapshot
             return [.sendSnapshot(kind)]
-        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
-            (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt),
+            (_, .members), (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
             (_, .ack),
-            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
-            (_, .ask),
+            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued),
+            (_, .snapshotData), (_, .snapshotDone), (_, .ask),
             (_, .response), (_, .requestFailed), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
@@ -147,8 +157,8 @@ package struct RPCClientMachine: Sendable {
     private var state = State.connected
     package private(set) var serverFeatures: [Feature] = []
 
-    /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the client; its nonce
-    /// must be 32 random bytes that are used only for this connection.
+    /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the
+    /// client; its nonce must be 32 random bytes that are used only for this connection.
     package init(_ identity: LinkIdentity, wanted: NodeID, uuid: String? = nil, hello: Frame.Hello) {
         expectedServerUUID = uuid
         self.identity = identity.forPeerRPC
@@ -163,19 +173,38 @@ package struct RPCClientMachine: Sendable {
             state = .closed
             return [.close(refusal)]
         case (.connected, .challenge(let challenge)):
-            guard challenge.clusterName == identity.clusterName, challenge.requiresSecret == (identity.computeProof != nil) else {
-                return refuse(LinkRefusal(.otherCluster, "the peer belongs to another cluster, or only one of the two nodes has a cluster secret"))
+            guard challenge.clusterName == identity.clusterName,
+                challenge.requiresSecret == (identity.computeProof != nil)
+            else {
+                return refuse(
+                    LinkRefusal(
+                        .otherCluster,
+                        "the peer belongs to another cluster, or only one of the two nodes has a cluster secret"
+                    )
+                )
             }
             if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
             guard challenge.master == expectedServerID else {
-                return refuse(LinkRefusal(.idTaken, "expected node \(expectedServerID) at that address, but found node \(challenge.master)"))
+                return refuse(
+                    LinkRefusal(
+                        .idTaken,
+                        "expected node \(expectedServerID) at that address, but found node \(challenge.master)"
+                    )
+                )
             }
-            // A different data directory under the expected ID is not that node, so accept no vote, snapshot or checksum from it.
+            // A different data directory under the expected ID is not that node, so accept no vote, snapshot or
+            // checksum from it.
             hello.proof = identity.slaveProof(challenge, hello)
             if let expectedServerUUID, let uuid = challenge.uuid, uuid != expectedServerUUID {
-                // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must learn that one exists.
+                // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must
+                // learn that one exists.
                 let refusal = LinkRefusal(
-                    .idTaken, "another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \(expectedServerUUID)")
+                    .idTaken,
+                    """
+                    another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \
+                    \(expectedServerUUID)
+                    """
+                )
                 // A node that looks for its own identity at a former address has no such news.
                 return (expectedServerUUID == identity.uuid ? [] : [.send(.hello(hello))]) + refuse(refusal)
             }
@@ -185,7 +214,8 @@ package struct RPCClientMachine: Sendable {
             serverFeatures = features
             return []
         case (.greeted(let challenge, let hello), .welcome(let welcome)):
-            guard welcome.id == expectedServerID, identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof)
+            guard welcome.id == expectedServerID,
+                identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof)
             else {
                 return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
             }
@@ -199,14 +229,16 @@ package struct RPCClientMachine: Sendable {
             state = .receivingSnapshot(bytes: bytes + UInt64(piece.count))
             return [.snapshot(.piece(piece))]
         case (.receivingSnapshot(let bytes), .snapshotDone(let done)):
-            guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "received \(bytes) snapshot bytes, expected \(done.bytes)")) }
+            guard done.bytes == bytes else {
+                return refuse(LinkRefusal(.badStream, "received \(bytes) snapshot bytes, expected \(done.bytes)"))
+            }
             state = .ready
             return [.snapshot(.done(done))]
-        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
-            (_, .moreEvents), (_, .packedEvents), (_, .gone),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members),
+            (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone),
             (_, .heartbeat), (_, .ack),
-            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
-            (_, .ask),
+            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued),
+            (_, .snapshotData), (_, .snapshotDone), (_, .ask),
             (_, .response), (_, .requestFailed), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// Decides whether a slave that cannot apply a transaction is rebuilt from a snapshot: at most once per transaction, and with backoff.
+/// Decides whether a slave that cannot apply a transaction is rebuilt from a snapshot: at most once per transaction,
+/// and with backoff.
 package struct RebuildPolicy: Sendable {
     package enum Decision: Equatable, Sendable {
         case rebuild
@@ -31,9 +32,12 @@ package struct RebuildPolicy: Sendable {
 
     private var backoffMs: Int { Self.backoff.delayMs(afterFailures: consecutiveRebuilds) }
 
-    /// A snapshot replaced the database because the transaction after `after` failed. `isInUse` means that the database now runs on it.
+    /// A snapshot replaced the database because the transaction after `after` failed. `isInUse` means that the database
+    /// now runs on it.
     package mutating func recordRebuild(after: Position, isInUse: Bool, nowMs: Int) {
-        consecutiveRebuilds = lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoff.maxMs ? consecutiveRebuilds + 1 : 1
+        consecutiveRebuilds =
+            lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoff.maxMs
+            ? consecutiveRebuilds + 1 : 1
         lastFailurePosition = after
         lastRebuildEndedMs = nowMs
         if isInUse { rebuildCount += 1 }

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The master's queue of automatic rebuilds. One slave at a time may replace its database, so the others keep serving reads and stay electable.
+/// The master's queue of automatic rebuilds. One slave at a time may replace its database, so the others keep serving
+/// reads and stay electable.
 package struct RebuildTurns: Sendable {
     package enum Request: String, Sendable {
         case idle, waiting, running
@@ -29,7 +30,9 @@ package struct RebuildTurns: Sendable {
         let waiting: [NodeID] = lastRequests.filter { $0.value.request == .waiting && $0.key != holder }.keys.sorted()
         queue = queue.filter(waiting.contains) + waiting.filter { !queue.contains($0) }
         // A rebuild that runs without a turn was requested by an operator, or began under an earlier master.
-        if holder == nil, !queue.isEmpty, !lastRequests.values.contains(where: { $0.request == .running }) { holder = queue.removeFirst() }
+        if holder == nil, !queue.isEmpty, !lastRequests.values.contains(where: { $0.request == .running }) {
+            holder = queue.removeFirst()
+        }
         return holder.map { .node($0) } ?? .nobody
     }
 

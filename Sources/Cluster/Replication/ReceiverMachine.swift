@@ -1,10 +1,13 @@
 package import BinlogFormat
 package import ClusterModel
 
-/// The slave's state machine for its link to the master: it authenticates, joins, then receives events and reports its progress.
+/// The slave's state machine for its link to the master: it authenticates, joins, then receives events and reports its
+/// progress.
 ///
-///     connected ──challenge──► greeted ──welcome──► joined ──resume──► resuming ──resumeAt──► truncatingJournal ──logsMatched()──► receiving
-///                                                        └─useForHeartbeatsOnly()──► heartbeatsOnly
+///     connected ──challenge──► greeted ──welcome──► joined ──resume──► resuming ──resumeAt──► truncatingJournal
+///                                                     │ useForHeartbeatsOnly()                     │ logsMatched()
+///                                                     ▼                                            ▼
+///                                               heartbeatsOnly                                 receiving
 package struct ReceiverMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
@@ -15,8 +18,8 @@ package struct ReceiverMachine: Sendable {
         case storeMemberList(String)
         /// The events that follow are in this format.
         case format(FormatDescription)
-        /// Append these bytes to the journal. `through` is the last transaction that they complete, and `wholeBytes` is the number of bytes
-        /// up to its end. All completed transactions are from one writer.
+        /// Append these bytes to the journal. `through` is the last transaction that they complete, and `wholeBytes` is
+        /// the number of bytes up to its end. All completed transactions are from one writer.
         case append([UInt8], through: GTID?, wholeBytes: Int)
         /// The current transaction is incomplete in the master's binlog: discard the part already written.
         case dropOpenGroup
@@ -51,10 +54,15 @@ package struct ReceiverMachine: Sendable {
     private var profile: NodeProfile
     package private(set) var masterProfile: NodeProfile?
 
-    /// `hello` identifies the slave; its proof is computed here, and its nonce must be 32 random bytes that are used only for this link.
-    /// `members` has the data directory UUIDs of the members that the slave knows.
+    /// `hello` identifies the slave; its proof is computed here, and its nonce must be 32 random bytes that are used
+    /// only for this link. `members` has the data directory UUIDs of the members that the slave knows.
     package init(
-        _ identity: LinkIdentity, hello: Frame.Hello, members: [NodeID: String] = [:], checksum: @escaping Checksum, timeoutMs: Int, nowMs: Int,
+        _ identity: LinkIdentity,
+        hello: Frame.Hello,
+        members: [NodeID: String] = [:],
+        checksum: @escaping Checksum,
+        timeoutMs: Int,
+        nowMs: Int,
         profile: NodeProfile = NodeProfile()
     ) {
         self.profile = profile
@@ -76,7 +84,8 @@ package struct ReceiverMachine: Sendable {
             state = .closed
             return [.close(refusal)]
         case (.connected, .challenge(let challenge)): return receiveChallenge(challenge)
-        case (.greeted(let challenge, let hello), .welcome(let welcome)): return receiveWelcome(welcome, challenge, hello)
+        case (.greeted(let challenge, let hello), .welcome(let welcome)):
+            return receiveWelcome(welcome, challenge, hello)
         case (.greeted, .profile(let theirs)) where masterProfile == nil:
             masterProfile = theirs
             return [.send(.profile(profile))]
@@ -86,23 +95,27 @@ package struct ReceiverMachine: Sendable {
             return []
         case (.receiving, .events(let bytes)): return received(bytes, isMore: false)
         case (.receiving, .moreEvents(let bytes)): return received(bytes, isMore: true)
-        case (.resuming, .gone(let explanation)), (.receiving, .gone(let explanation)): return [.binlogMissing(explanation)]
+        case (.resuming, .gone(let explanation)), (.receiving, .gone(let explanation)):
+            return [.binlogMissing(explanation)]
         case (.resuming, .resumeAt(let position)):
             state = .truncatingJournal
             eventParser.begin(after: position)
             return [.resumeAt(position)]
         case (.receiving, .members(let text)): return [.storeMemberList(text)]
         // Ignore the heartbeat's commit position until the slave's log is known to be a prefix of the master's.
-        case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)), (.heartbeatsOnly, .heartbeat(let heartbeat)):
+        case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)),
+            (.heartbeatsOnly, .heartbeat(let heartbeat)):
             return [.heartbeatReceived(heartbeat)]
-        case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.commitLimit), .heartbeatReceived(heartbeat)]
-        case (.receiving, .readAnswer(let number, let position, let refusal)): return [.readAnswer(number, position, refusal: refusal)]
+        case (.receiving, .heartbeat(let heartbeat)):
+            return [.committed(heartbeat.commitLimit), .heartbeatReceived(heartbeat)]
+        case (.receiving, .readAnswer(let number, let position, let refusal)):
+            return [.readAnswer(number, position, refusal: refusal)]
         case (.receiving, .committed(let commitment)): return [.committed(commitment)]
-        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
-            (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
-            (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted), (_, .snapshotQueued),
-            (_, .snapshotData), (_, .snapshotDone):
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members),
+            (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed),
+            (_, .readIndex), (_, .readAnswer), (_, .ask),
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted),
+            (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
@@ -112,13 +125,21 @@ package struct ReceiverMachine: Sendable {
             return refuse(
                 LinkRefusal(
                     .otherCluster,
-                    "the master belongs to cluster \"\(challenge.clusterName)\", not to \"\(identity.clusterName)\"; check cluster.name"))
+                    """
+                    the master belongs to cluster \"\(challenge.clusterName)\", not to \"\(identity.clusterName)\"; \
+                    check cluster.name
+                    """
+                )
+            )
         }
         guard challenge.requiresSecret == (identity.computeProof != nil) else {
             let explanation =
                 challenge.requiresSecret
                 ? "the master's cluster has a secret and this node has none; set cluster.secretFile on this node"
-                : "this node has a cluster secret and the master has none; set cluster.secretFile to the same secret on both"
+                : """
+                this node has a cluster secret and the master has none; set cluster.secretFile to the same secret on \
+                both
+                """
             return refuse(LinkRefusal(.secretMissing, explanation))
         }
         if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
@@ -133,17 +154,24 @@ package struct ReceiverMachine: Sendable {
         guard let uuid = challenge.uuid else { return nil }
         if let known = memberUUIDs[challenge.master], known != uuid {
             return """
-                another data directory claims to be node \(challenge.master): its uuid is \(uuid), not \(known). \
-                A new cluster was bootstrapped at that address, or another node was given that id; this node stays with its own cluster
+                another data directory claims to be node \(challenge.master): its uuid is \(uuid), not \(known). A new \
+                cluster was bootstrapped at that address, or another node was given that id; this node stays with its \
+                own cluster
                 """
         }
         if let other = memberUUIDs.first(where: { $0.value == uuid && $0.key != challenge.master })?.key {
-            return "the peer claims to be node \(challenge.master), but the member list assigns its data directory to node \(other)"
+            return
+                """
+                the peer claims to be node \(challenge.master), but the member list assigns its data directory to node \
+                \(other)
+                """
         }
         return nil
     }
 
-    private mutating func receiveWelcome(_ welcome: Frame.Welcome, _ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [Action] {
+    private mutating func receiveWelcome(_ welcome: Frame.Welcome, _ challenge: Frame.Challenge, _ hello: Frame.Hello)
+        -> [Action]
+    {
         guard identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
             return refuse(LinkRefusal(.badProof, "the master does not hold this cluster's secret"))
         }
@@ -153,9 +181,12 @@ package struct ReceiverMachine: Sendable {
                 LinkRefusal(
                     .idTaken,
                     """
-                    the master, node \(challenge.master), gave this node the id \(welcome.id), which is another node's: its list of members is wrong; \
-                    stop all nodes and see "The list of members is wrong" in Docs/Troubleshooting.md
-                    """))
+                    the master, node \(challenge.master), gave this node the id \(welcome.id), which is another \
+                    node's: its list of members is wrong; stop all nodes and see "The list of members is wrong" in \
+                    Docs/Troubleshooting.md
+                    """
+                )
+            )
         }
         state = .joined
         return [.joined(id: welcome.id, master: challenge.master, epoch: challenge.epoch)]
@@ -168,7 +199,8 @@ package struct ReceiverMachine: Sendable {
         return [.send(.resume(Array(ends.suffix(Frame.resumeWritersMax))))]
     }
 
-    /// The journal now ends at the common position, so events may be accepted. Pass in no frame between `resumeAt` and this call.
+    /// The journal now ends at the common position, so events may be accepted. Pass in no frame between `resumeAt` and
+    /// this call.
     package mutating func logsMatched() {
         if state == .truncatingJournal { state = .receiving }
     }
@@ -200,7 +232,9 @@ package struct ReceiverMachine: Sendable {
 
     private mutating func received(_ bytes: [UInt8], isMore: Bool) -> [Action] {
         var actions: [Action] = []
-        do throws(LinkRefusal) { try eventParser.consume(bytes, isMore: isMore, &actions) } catch { return actions + refuse(error) }
+        do throws(LinkRefusal) { try eventParser.consume(bytes, isMore: isMore, &actions) } catch {
+            return actions + refuse(error)
+        }
         return actions
     }
 

@@ -5,13 +5,15 @@ package import ClusterModel
 /// From protocol version 2 on, both ends exchange their profiles between the hello and the admission.
 ///
 ///     challenged ──hello──► admitting ──admitted()──► welcomed ──resume──► shipping
-///                                                              └─ack──► welcomed: the slave is fetching a snapshot and only sends acks
+///
+/// A slave that fetches a snapshot only sends acks, and its link stays in `welcomed`.
 package struct SenderMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
         /// Look up or assign the node's ID, then call `admitted` or `refuse`.
         case admit(Frame.Hello)
-        /// Find the last transaction common to both logs, given the last GTID of each writer of the slave's log, and resume from there.
+        /// Find the last transaction common to both logs, given the last GTID of each writer of the slave's log, and
+        /// resume from there.
         case resume([GTID])
         /// A client is reading on the slave: confirm that this node is still the leader, then respond.
         case readIndex(UInt64)
@@ -44,7 +46,13 @@ package struct SenderMachine: Sendable {
 
     /// `nonce` must be 32 random bytes that are used only for this link.
     package init(
-        _ identity: LinkIdentity, master: NodeID, epoch: Epoch, nonce: [UInt8], timeoutMs: Int, nowMs: Int, profile: NodeProfile = NodeProfile()
+        _ identity: LinkIdentity,
+        master: NodeID,
+        epoch: Epoch,
+        nonce: [UInt8],
+        timeoutMs: Int,
+        nowMs: Int,
+        profile: NodeProfile = NodeProfile()
     ) {
         self.profile = profile
         self.identity = identity
@@ -77,11 +85,11 @@ package struct SenderMachine: Sendable {
             return [.resume(ends)]
         case (.shipping, .readIndex(let number)): return [.readIndex(number)]
         case (.shipping, .ack(let ack)), (.welcomed, .ack(let ack)): return [.progressed(ack)]
-        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
-            (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
-            (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted), (_, .snapshotQueued),
-            (_, .snapshotData), (_, .snapshotDone):
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members),
+            (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed),
+            (_, .readIndex), (_, .readAnswer), (_, .ask),
+            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted),
+            (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
@@ -90,22 +98,37 @@ package struct SenderMachine: Sendable {
         guard hello.clusterName == identity.clusterName else {
             return refuse(
                 LinkRefusal(
-                    .otherCluster, "this node belongs to cluster \"\(identity.clusterName)\", not to \"\(hello.clusterName)\"; check cluster.name"))
+                    .otherCluster,
+                    """
+                    this node belongs to cluster \"\(identity.clusterName)\", not to \"\(hello.clusterName)\"; check \
+                    cluster.name
+                    """
+                )
+            )
         }
         guard hello.proof.isEmpty == (identity.computeProof == nil) else {
             let explanation =
                 hello.proof.isEmpty
                 ? "this cluster has a secret and the joining node has none; set cluster.secretFile on the joining node"
-                : "the joining node has a cluster secret and this one has none; set cluster.secretFile to the same secret on both"
+                : """
+                the joining node has a cluster secret and this one has none; set cluster.secretFile to the same secret \
+                on both
+                """
             return refuse(LinkRefusal(.secretMissing, explanation))
         }
         guard identity.constantTimeEquals(identity.slaveProof(challenge, hello), hello.proof) else {
             return refuse(LinkRefusal(.badProof, "the joining node's cluster secret does not match this cluster's"))
         }
         guard hello.supportedVersions.oldest <= .newestSupported else {
+            let needed: ProtocolVersion = hello.supportedVersions.oldest
             let explanation =
-                "the joining node needs protocol version \(hello.supportedVersions.oldest.number) or later, and the master speaks up to "
-            return refuse(LinkRefusal(.incompatible, explanation + "\(ProtocolVersion.newestSupported.number); upgrade one release at a time"))
+                "the joining node needs protocol version \(needed.number) or later, and the master speaks up to "
+            return refuse(
+                LinkRefusal(
+                    .incompatible,
+                    explanation + "\(ProtocolVersion.newestSupported.number); upgrade one release at a time"
+                )
+            )
         }
         slaveVersion = hello.supportedVersions.newest
         guard slaveVersion >= .oldestSupported else { return refuse(.earlyRelease) }

@@ -2,8 +2,9 @@ package import ClusterModel
 
 /// Decides which slaves receive each transaction at once, and which receive batches.
 ///
-/// A commit needs only the fastest slaves. Under load, the others receive the log every few milliseconds, which saves each of them most
-/// wake-ups and syncs. Each batch goes to all slaves at the same time, so a slave that has become faster takes over the role.
+/// A commit needs only the fastest slaves. Under load, the others receive the log every few milliseconds, which saves
+/// each of them most wake-ups and syncs. Each batch goes to all slaves at the same time, so a slave that has become
+/// faster takes over the role.
 package struct ShippingPacer: Sendable {
     private static let batchingPerSecond: Int = 40
     /// From this rate on, a shorter interval already saves most wake-ups.
@@ -37,11 +38,16 @@ package struct ShippingPacer: Sendable {
             guard ranking[index].sequence != position.sequence else { return }
             ranking.remove(at: index)
         }
-        ranking.insert((id, position.sequence), at: ranking.firstIndex { $0.sequence < position.sequence } ?? ranking.count)
+        ranking.insert(
+            (id, position.sequence),
+            at: ranking.firstIndex { $0.sequence < position.sequence } ?? ranking.count
+        )
     }
 
     package mutating func remove(_ id: NodeID) { ranking.removeAll { $0.id == id } }
 
     /// Whether `count` other voters have been faster than this slave.
-    package func isSpare(_ id: NodeID, needing count: Int) -> Bool { ranking.count >= count && !ranking.prefix(count).contains { $0.id == id } }
+    package func isSpare(_ id: NodeID, needing count: Int) -> Bool {
+        ranking.count >= count && !ranking.prefix(count).contains { $0.id == id }
+    }
 }

@@ -30,23 +30,26 @@ import Replication
     private var isSuspended = false
     /// Increases with each suspension, which makes a status that was read before it obsolete.
     private var suspensionCount = 0
-    /// Called before the threads restart after a failure. Returns whether the database must request its transactions again.
+    /// Called before the threads restart after a failure. Returns whether the database must request its transactions
+    /// again.
     var needsRefetch: @LoopActor () -> Bool = { false }
-    /// Set if crash recovery finished a DDL statement without recording its GTID. The first transaction after this position may already be
-    /// applied.
+    /// Set if crash recovery finished a DDL statement without recording its GTID. The first transaction after this
+    /// position may already be applied.
     private var inDoubtDDLAfter: Position?
     private let appliedPosition: AppliedPosition
     let memoryErrorSkipper: MemoryTableErrorSkipper
-    /// Whether a backup tool is copying the database. The tool stops the applier threads, and they must stay stopped for its GTID to be valid.
+    /// Whether a backup tool is copying the database. The tool stops the applier threads, and they must stay stopped
+    /// for its GTID to be valid.
     var isBeingCopied = false {
         // Restart the applier threads, in case the backup tool was aborted before it restarted them.
         didSet { if oldValue, !isBeingCopied, isDatabaseUp { database.replica.resumeThreads() } }
     }
 
-    /// MariaDB's errors for a DDL statement that has already taken effect: the object exists, is a duplicate, or is missing.
+    /// MariaDB's errors for a DDL statement that has already taken effect: the object exists, is a duplicate, or is
+    /// missing.
     private static let alreadyAppliedErrorCodes: Set<Int> = [
-        1007, 1008, 1022, 1050, 1051, 1060, 1061, 1068, 1091, 1146, 1304, 1305, 1359, 1360, 1396, 1468, 1507, 1508, 1517, 1537, 1539, 1826, 4091,
-        4092,
+        1007, 1008, 1022, 1050, 1051, 1060, 1061, 1068, 1091, 1146, 1304, 1305, 1359, 1360, 1396, 1468, 1507, 1508,
+        1517, 1537, 1539, 1826, 4091, 4092,
     ]
 
     package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
@@ -61,12 +64,17 @@ import Replication
     struct Positions {
         package let slave: Position
         package let binlog: Position
-        /// Whether the binlog ends with locally written transactions, such as the cleanup that recovery logs for an interrupted DDL statement.
+        /// Whether the binlog ends with locally written transactions, such as the cleanup that recovery logs for an
+        /// interrupted DDL statement.
         let hasOwnTail: Bool
     }
 
-    /// - Parameter own: the node IDs whose writes count as local: this node's ID, and the placeholder used before it was assigned one.
-    package func readPositions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
+    /// - Parameter own: the node IDs whose writes count as local: this node's ID, and the placeholder used before it
+    ///   was assigned one.
+    package func readPositions(
+        own: Set<NodeID>,
+        _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void
+    ) {
         let own = Set(own.map { WriterID.nonMasterServerID($0) })
         database.readPositions { result in
             done(
@@ -75,21 +83,27 @@ import Replication
                     let foreign = logged.filter { !own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
                     let ours = logged.filter { own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
                     return Positions(slave: found.appliedAsReplica, binlog: foreign, hasOwnTail: foreign < ours)
-                })
+                }
+            )
         }
     }
 
     /// Makes the database replicate from the local binlog server.
     ///
-    /// - Parameter repaired: the binlog's position, if a crash after a DDL statement left the position table behind it. Replication
-    ///   then resumes there.
+    /// - Parameter repaired: the binlog's position, if a crash after a DDL statement left the position table behind it.
+    ///   Replication then resumes there.
     package func start(
-        port: UInt16, login: LocalBinlogServer.Login, repaired: Position?, doubtfulAfter: Position?, done: @escaping @LoopActor (String?) -> Void
+        port: UInt16,
+        login: LocalBinlogServer.Login,
+        repaired: Position?,
+        doubtfulAfter: Position?,
+        done: @escaping @LoopActor (String?) -> Void
     ) {
         isDatabaseUp = true
         self.inDoubtDDLAfter = doubtfulAfter
         isSuspended = false
-        database.replica.start(port: port, user: login.user, password: login.password, position: repaired) { [weak self] result in
+        database.replica.start(port: port, user: login.user, password: login.password, position: repaired) {
+            [weak self] result in
             guard let self else { return }
             switch result {
             case .success:
@@ -112,7 +126,9 @@ import Replication
     func suspend(aborts: Bool = false, _ done: @escaping @LoopActor (String?) -> Void) {
         isSuspended = true
         suspensionCount = suspensionCount + 1
-        let stopped: LocalDatabase.ResultHandler<Void> = { if case .failure(let error) = $0 { done("\(error)") } else { done(nil) } }
+        let stopped: LocalDatabase.ResultHandler<Void> = {
+            if case .failure(let error) = $0 { done("\(error)") } else { done(nil) }
+        }
         if aborts { database.replica.abortThreads(done: stopped) } else { database.replica.stopThreads(done: stopped) }
     }
 
@@ -135,7 +151,9 @@ import Replication
             guard let self, self.isDatabaseUp else { return }
             self.database.readPositions { [weak self] position in
                 guard let self, self.isDatabaseUp else { return }
-                guard !self.isSuspended, self.suspensionCount == suspensionCount else { return self.scheduleThreadCheck() }
+                guard !self.isSuspended, self.suspensionCount == suspensionCount else {
+                    return self.scheduleThreadCheck()
+                }
                 guard let status = try? status.get(), let applied = try? position.get().appliedAsReplica else {
                     return self.scheduleThreadCheck()
                 }
@@ -147,11 +165,16 @@ import Replication
     private func handleThreadStatus(_ status: ReplicaAdmin.Status, at applied: Position) {
         let error = status.errorNumber
         let look = ApplyMonitor.ReplicaThreadStatus(
-            applies: status.isApplying, receives: status.isReceiving, error: error,
+            applies: status.isApplying,
+            receives: status.isReceiving,
+            error: error,
             explanation: ServerMessageRedactor.withoutValues(status.errorMessage ?? ""),
-            applied: applied)
+            applied: applied
+        )
         // The backup tool has stopped the threads to copy the database.
-        if isBeingCopied, status.errorMessage == nil, !look.isSQLThreadRunning || !look.isIOThreadRunning { return scheduleThreadCheck() }
+        if isBeingCopied, status.errorMessage == nil, !look.isSQLThreadRunning || !look.isIOThreadRunning {
+            return scheduleThreadCheck()
+        }
         guard let trouble = applyMonitor.recordSample(look, nowMs: EventLoop.nowMs()) else {
             if case .failed = state { log.notice("the database applies again") }
             state = .running
@@ -170,10 +193,21 @@ import Replication
 
     private func handleApplyFailure(_ trouble: ApplyFailure) {
         if state != .failed(trouble) {
-            let event = trouble.isPermanent ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
-            log.error(event, ["after": "\(trouble.lastApplied)", "error_number": "\(trouble.errorNumber)", "error": trouble.explanation])
+            let event =
+                trouble.isPermanent
+                ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
+            log.error(
+                event,
+                [
+                    "after": "\(trouble.lastApplied)", "error_number": "\(trouble.errorNumber)",
+                    "error": trouble.explanation,
+                ]
+            )
             if trouble.isPermanent {
-                AuditLog.shared.addEvent(event, [("after", "\(trouble.lastApplied)"), ("error_number", "\(trouble.errorNumber)")])
+                AuditLog.shared.addEvent(
+                    event,
+                    [("after", "\(trouble.lastApplied)"), ("error_number", "\(trouble.errorNumber)")]
+                )
             }
         }
         state = .failed(trouble)
@@ -186,11 +220,17 @@ import Replication
         onChecked?(trouble)
     }
 
-    /// Skips, once, the transaction that a crash left applied but unrecorded, if the error shows that it has already taken effect.
+    /// Skips, once, the transaction that a crash left applied but unrecorded, if the error shows that it has already
+    /// taken effect.
     private func skipIfAlreadyApplied(_ error: Int) -> Bool {
-        guard let position = inDoubtDDLAfter, position == appliedPosition.value, Self.alreadyAppliedErrorCodes.contains(error) else { return false }
+        guard let position = inDoubtDDLAfter, position == appliedPosition.value,
+            Self.alreadyAppliedErrorCodes.contains(error)
+        else { return false }
         inDoubtDDLAfter = nil
-        log.notice("skipping a DDL statement that crash recovery has already applied", ["after": "\(position)", "error": "\(error)"])
+        log.notice(
+            "skipping a DDL statement that crash recovery has already applied",
+            ["after": "\(position)", "error": "\(error)"]
+        )
         database.replica.skipOneTransaction { [weak self] _ in self?.scheduleThreadCheck() }
         return true
     }

@@ -3,7 +3,8 @@ import ConsistencyCheck
 package import EventLoop
 import ReplicationLog
 
-/// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog server sends.
+/// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog
+/// server sends.
 ///
 /// The slave keeps receiving and acknowledging, so the master's commits are not delayed. The cap expires automatically.
 @LoopActor package final class ApplyHold: ApplyPause {
@@ -23,7 +24,8 @@ import ReplicationLog
 
     var pausedForMs: Int { isPaused ? EventLoop.nowMs() - beganMs : 0 }
 
-    /// Stops sending further transactions for at most `milliseconds`. Returns the last sequence number that may already have been sent.
+    /// Stops sending further transactions for at most `milliseconds`. Returns the last sequence number that may already
+    /// have been sent.
     package func begin(milliseconds: Int) -> UInt64 {
         let last = min(window.sequenceLimit, journal.writtenPosition.sequence)
         beganMs = EventLoop.nowMs()
@@ -31,8 +33,8 @@ import ReplicationLog
         return last
     }
 
-    /// Moves the cap to `sequence` for at most `milliseconds`. Returns false if there is no hold, or if later transactions may already have
-    /// been sent.
+    /// Moves the cap to `sequence` for at most `milliseconds`. Returns false if there is no hold, or if later
+    /// transactions may already have been sent.
     package func advancePause(to sequence: UInt64, milliseconds: Int) -> Bool {
         guard let hold = window.heldSequence(by: .verification), hold <= sequence else { return false }
         self.setSequenceCap(at: sequence, milliseconds)

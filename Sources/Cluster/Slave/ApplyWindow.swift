@@ -72,7 +72,9 @@ import ReplicationLog
         let limit = min(sequenceLimit, journal.writtenPosition.sequence, holds.values.min() ?? .max)
         let applied = appliedPosition.value.sequence
         let isUrgent = !options.omitsBinlog || isHeld || hasReaders || appliedPosition.hasWaiters
-        if let delayMs = pacer.update(limit: limit, applied: applied, isUrgent: isUrgent, nowMs: EventLoop.nowMs()), gatherTimer == nil {
+        if let delayMs = pacer.update(limit: limit, applied: applied, isUrgent: isUrgent, nowMs: EventLoop.nowMs()),
+            gatherTimer == nil
+        {
             gatherTimer = loop.after(milliseconds: delayMs) { [weak self] in
                 self?.gatherTimer = nil
                 self?.update()

@@ -6,7 +6,8 @@ import NodeCore
 import NodeLogging
 import Telemetry
 
-/// Ends the readers whose locks keep a slave's database from applying the log: after `replication.readerGraceMs`, and at once in a takeover.
+/// Ends the readers whose locks keep a slave's database from applying the log: after `replication.readerGraceMs`, and
+/// at once in a takeover.
 @LoopActor final class BlockingReaderWatchdog {
     private static let intervalMs: Int = 500
     private static let takeoverIntervalMs: Int = 40
@@ -25,7 +26,8 @@ import Telemetry
 
     func start() {
         context.loop.cancel(timer)
-        timer = context.loop.after(milliseconds: isTakingOver ? Self.takeoverIntervalMs : Self.intervalMs) { [weak self] in
+        timer = context.loop.after(milliseconds: isTakingOver ? Self.takeoverIntervalMs : Self.intervalMs) {
+            [weak self] in
             self?.start()
             self?.check()
         }
@@ -42,7 +44,8 @@ import Telemetry
         context.database.blockingReaders.findWaiters { [self] waiters in
             blockedSinceMs = waiters.isEmpty ? nil : blockedSinceMs ?? EventLoop.nowMs()
             let graceMs = context.settings.replication.readerGraceMs
-            guard timer != nil, let waitedMs = blockedSinceMs.map({ EventLoop.nowMs() - $0 }), isTakingOver || graceMs > 0 && waitedMs >= graceMs
+            guard timer != nil, let waitedMs = blockedSinceMs.map({ EventLoop.nowMs() - $0 }),
+                isTakingOver || graceMs > 0 && waitedMs >= graceMs
             else { return isChecking = false }
             context.database.blockingReaders.endBlockers(of: waiters, waitedMs: waitedMs) { [self] ids in
                 isChecking = false
@@ -50,7 +53,10 @@ import Telemetry
                 context.counters.endedReaderCount += ids.count
                 let reason = isTakingOver ? "this node is taking over" : "replication.readerGraceMs has passed"
                 context.log.logAndAudit(
-                    "readers that blocked replication were ended", ["connections": ids.joined(separator: ","), "why": reason], as: .warning)
+                    "readers that blocked replication were ended",
+                    ["connections": ids.joined(separator: ","), "why": reason],
+                    as: .warning
+                )
             }
         }
     }

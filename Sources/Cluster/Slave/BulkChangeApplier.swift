@@ -5,15 +5,17 @@ import LocalDatabase
 import NodeCore
 import Replication
 
-/// Has a slave's database apply a bulk change of a table without a key in near-linear time, by means of a temporary index.
+/// Has a slave's database apply a bulk change of a table without a key in near-linear time, by means of a temporary
+/// index.
 ///
 ///     examine ─► approve ─────────────────────────────────────────────► done
 ///        ├─► trial ──applied in time──────────────────────────────────────┤
 ///        │     └─too slow─► roll back ─┐                                  │
 ///        └─────────────────────────────┴─► create ─► apply ─► drop ───────┘
 ///
-/// If a reader keeps the index from being created, trials of doubling length alternate with further attempts.
-/// An index that a reader keeps from being dropped stays while later transactions are applied. Only DDL and XA that name its table wait.
+/// If a reader keeps the index from being created, trials of doubling length alternate with further attempts. An index
+/// that a reader keeps from being dropped stays while later transactions are applied. Only DDL and XA that name its
+/// table wait.
 @LoopActor final class BulkChangeApplier {
     private typealias Table = TemporaryIndexes.Table
 
@@ -56,14 +58,19 @@ import Replication
     /// Called when the local binlog server has stopped before a bulk change.
     func examine(_ change: BulkChange) {
         if let current {
-            // After a failure, the database asks for earlier transactions again, and the current change would wait for those forever.
-            guard change.gtid.sequence < current.gtid.sequence, context.appliedPosition.value.sequence < change.gtid.sequence else { return }
+            // After a failure, the database asks for earlier transactions again, and the current change would wait for
+            // those forever.
+            guard change.gtid.sequence < current.gtid.sequence,
+                context.appliedPosition.value.sequence < change.gtid.sequence
+            else { return }
             context.appliedPosition.cancel(wait.take())
         }
         current = change
         // An earlier DDL statement may still change the keys.
         awaitApplied(change.gtid.sequence - 1) { [self] in
-            guard change.rowCounts.isEmpty else { return readKeys(Array(change.rowCounts.keys)[...], found: [], change) }
+            guard change.rowCounts.isEmpty else {
+                return readKeys(Array(change.rowCounts.keys)[...], found: [], change)
+            }
             indexes.dropUrgently { [self] areDropped in
                 guard areDropped else { return }
                 current = nil
@@ -75,7 +82,11 @@ import Replication
     private func readKeys(_ names: ArraySlice<TableMap.Name>, found: [Table], _ change: BulkChange) {
         guard let name = names.first else { return choose(found, change) }
         context.database.temporaryIndexes.readKeys(
-            of: name, done: step { [self] keys in readKeys(names.dropFirst(), found: found + (keys.map { [(name, $0)] } ?? []), change) })
+            of: name,
+            done: step { [self] keys in
+                readKeys(names.dropFirst(), found: found + (keys.map { [(name, $0)] } ?? []), change)
+            }
+        )
     }
 
     private func choose(_ tables: [Table], _ change: BulkChange) {
@@ -90,7 +101,12 @@ import Replication
                 continue
             }
             let rows = change.rowCounts[name] ?? 0
-            switch BulkApplyMethod(changedRows: rows, tableRows: keys.rowCount, hasAnyIndex: keys.hasAnyIndex, canRollBack: canRollBack) {
+            switch BulkApplyMethod(
+                changedRows: rows,
+                tableRows: keys.rowCount,
+                hasAnyIndex: keys.hasAnyIndex,
+                canRollBack: canRollBack
+            ) {
             case .plain: continue
             case .trial(let milliseconds): (budgetMs, limits[name]) = (budgetMs + milliseconds, 2 * rows)
             case .index: needsIndex = true
@@ -104,25 +120,44 @@ import Replication
         // A copy of the database must not contain an index.
         guard !applier.isBeingCopied else { return retry { [self] in choose(tables, change) } }
         window.hold(at: change.gtid.sequence, by: .bulkChange)
-        guard !needsIndex else { return applyWithIndexes(candidates, change) { [self] in window.approve(change, rowLimits: [:]) } }
+        guard !needsIndex else {
+            return applyWithIndexes(candidates, change) { [self] in window.approve(change, rowLimits: [:]) }
+        }
         window.approve(change, rowLimits: limits)
-        awaitApplied(change.gtid.sequence, milliseconds: budgetMs) { [self] in $0 ? finish() : abandonTrial(candidates, change) }
+        awaitApplied(change.gtid.sequence, milliseconds: budgetMs) { [self] in
+            $0 ? finish() : abandonTrial(candidates, change)
+        }
     }
 
-    private static func canRollBack(_ change: BulkChange, _ tables: [Table]) -> Bool { change.isTransactional && tables.allSatisfy(\.keys.isInnoDB) }
+    private static func canRollBack(_ change: BulkChange, _ tables: [Table]) -> Bool {
+        change.isTransactional && tables.allSatisfy(\.keys.isInnoDB)
+    }
 
     private func abandonTrial(_ tables: [Table], _ change: BulkChange, attempt: Int = 0) {
-        applier.suspend(aborts: true, step { [self] _ in applyWithIndexes(tables, change, attempt: attempt) { [self] in applier.resume {} } })
+        applier.suspend(
+            aborts: true,
+            step { [self] _ in applyWithIndexes(tables, change, attempt: attempt) { [self] in applier.resume {} } }
+        )
     }
 
-    private func applyWithIndexes(_ tables: [Table], _ change: BulkChange, attempt: Int = 0, start: @escaping @LoopActor () -> Void) {
+    private func applyWithIndexes(
+        _ tables: [Table],
+        _ change: BulkChange,
+        attempt: Int = 0,
+        start: @escaping @LoopActor () -> Void
+    ) {
         indexes.create(on: tables) { [self] isBlocked in
             let triesAgain = isBlocked && attempt < Self.createAttemptsMax
-            if triesAgain, !Self.canRollBack(change, tables) { return applyWithIndexes(tables, change, attempt: attempt + 1, start: start) }
+            if triesAgain, !Self.canRollBack(change, tables) {
+                return applyWithIndexes(tables, change, attempt: attempt + 1, start: start)
+            }
             start()
             let conclude: @LoopActor () -> Void = { [self] in indexes.dropAll(waitSeconds: 1) { [self] in finish() } }
             guard triesAgain else { return awaitApplied(change.gtid.sequence, conclude) }
-            awaitApplied(change.gtid.sequence, milliseconds: Backoff(initialMs: 1000, maxMs: 1000 << 16).delayMs(afterFailures: attempt + 1)) {
+            awaitApplied(
+                change.gtid.sequence,
+                milliseconds: Backoff(initialMs: 1000, maxMs: 1000 << 16).delayMs(afterFailures: attempt + 1)
+            ) {
                 [self] in
                 $0 ? conclude() : abandonTrial(tables, change, attempt: attempt + 1)
             }
@@ -146,7 +181,12 @@ import Replication
     private func awaitApplied(_ sequence: UInt64, milliseconds: Int, _ done: @escaping @LoopActor (Bool) -> Void) {
         let position = Position(GTID(domain: 0, server: 0, sequence: sequence))
         let next = step(done)
-        if let handle = context.appliedPosition.wait(for: position, milliseconds: milliseconds, on: context.loop, done: { next($0) }) {
+        if let handle = context.appliedPosition.wait(
+            for: position,
+            milliseconds: milliseconds,
+            on: context.loop,
+            done: { next($0) }
+        ) {
             wait = handle
         }
     }

@@ -14,16 +14,19 @@ import SystemIO
 /// The consumer of a link to the leader: a slave's receiver or a witness.
 @LoopActor package protocol Follower: AnyObject {
     var progressReport: Frame.Ack { get }
-    /// Called when the leader has assigned a new node ID and it is stored. Call `done` once the follower uses that ID everywhere.
+    /// Called when the leader has assigned a new node ID and it is stored. Call `done` once the follower uses that ID
+    /// everywhere.
     func adoptNodeID(_ id: NodeID, _ done: @escaping @LoopActor () -> Void)
-    /// Called when the leader has admitted this node. The follower must then call the link's `requestLog` or `enterHeartbeatOnlyMode`.
+    /// Called when the leader has admitted this node. The follower must then call the link's `requestLog` or
+    /// `enterHeartbeatOnlyMode`.
     func leaderAdmittedNode()
     /// Handles an action from the link, after the link's own handling of it.
     func perform(_ action: ReceiverMachine.Action)
     func linkEnded()
 }
 
-/// A follower's link to its leader: connects, joins, reports the leader's liveness to the election, and reconnects when the link is lost.
+/// A follower's link to its leader: connects, joins, reports the leader's liveness to the election, and reconnects when
+/// the link is lost.
 @LoopActor package final class LeaderLink: ChannelHandler {
     private static let connectTimeoutMs = 3000
     /// The delay before a warning is logged about a connection attempt that has not completed.
@@ -51,7 +54,8 @@ import SystemIO
     private var slowConnectTimer: TimerID?
     /// The reason for the last refusal, or nil if log events have been accepted since.
     private var lastRefusal: String?
-    /// The link's state. The follower sets a failure state when it cannot process the stream, which lasts until a link is receiving again.
+    /// The link's state. The follower sets a failure state when it cannot process the stream, which lasts until a link
+    /// is receiving again.
     package var state = State.connecting
     /// Whether backpressure is on: the leader must send no log data beyond what is already in flight.
     private(set) var isLogStreamPaused = false
@@ -61,7 +65,9 @@ import SystemIO
     private(set) var lastHeartbeatMs = 0
     /// Whether the last heartbeat arrived over the current link.
     private(set) var hasHeartbeatOnLink = false
-    package var hasRecentHeartbeat: Bool { hasHeartbeatOnLink && EventLoop.nowMs() - lastHeartbeatMs <= context.settings.failover.electionTimeoutMs }
+    package var hasRecentHeartbeat: Bool {
+        hasHeartbeatOnLink && EventLoop.nowMs() - lastHeartbeatMs <= context.settings.failover.electionTimeoutMs
+    }
     /// The bytes received over the current link.
     package private(set) var receivedBytes = 0
 
@@ -72,7 +78,9 @@ import SystemIO
     }
 
     /// The phrase that `health` uses when there is no link.
-    var unreachableDescription: String { leaderAddress.map { "does not reach its master at \($0)" } ?? "knows no master yet" }
+    var unreachableDescription: String {
+        leaderAddress.map { "does not reach its master at \($0)" } ?? "knows no master yet"
+    }
 
     /// The number of the last heartbeat received over the current link.
     var lastHeartbeatNumber: UInt64 { hasHeartbeatOnLink ? lastHeartbeat?.number ?? 0 : 0 }
@@ -124,8 +132,15 @@ import SystemIO
             guard let self, self.phase == .begun, !self.isJoined else { return }
             self.context.log.warning("no answer yet from the master", ["master": "\(leaderAddress)"])
         }
-        dialer = Dialer(context.loop, for: self, host: leaderAddress.host, port: leaderAddress.port, timeoutMs: Self.connectTimeoutMs) {
-            this, result in
+        dialer = Dialer(
+            context.loop,
+            for: self,
+            host: leaderAddress.host,
+            port: leaderAddress.port,
+            timeoutMs: Self.connectTimeoutMs
+        ) {
+            this,
+            result in
             this.dialer = nil
             do { try this.connected(try result.get(), at: leaderAddress) } catch {
                 this.dropAndReconnect("cannot reach the master at \(leaderAddress): \(error)")
@@ -135,9 +150,14 @@ import SystemIO
 
     private func connected(_ descriptor: Int32, at address: NodeAddress) throws {
         machine = ReceiverMachine(
-            context.linkIdentity(to: address.description), hello: try context.makeHelloFrame(), members: context.membership.memberUUIDs,
+            context.linkIdentity(to: address.description),
+            hello: try context.makeHelloFrame(),
+            members: context.membership.memberUUIDs,
             checksum: Digests.crc32,
-            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: delegate.nodeProfile)
+            timeoutMs: context.settings.replication.peerTimeoutMs,
+            nowMs: EventLoop.nowMs(),
+            profile: delegate.nodeProfile
+        )
         frameReader = FrameReader()
         isLogStreamPaused = false
         consumedLogBytes = 0
@@ -174,7 +194,10 @@ import SystemIO
         context.loop.cancel(slowConnectTimer)
         disconnect(why)
         guard phase != .stopped else { return }
-        context.log.warning(before == .receiving ? "link to the master lost" : "no link to the master; trying again", ["why": why])
+        context.log.warning(
+            before == .receiving ? "link to the master lost" : "no link to the master; trying again",
+            ["why": why]
+        )
         switch state {
         case .away, .connecting, .receiving: state = .away(why)
         case .gone, .refused: break
@@ -233,7 +256,9 @@ import SystemIO
 
     private func decompressed(_ frame: Frame) throws(LinkRefusal) -> Frame {
         guard case .packedEvents(let count, let isMore, let bytes) = frame else { return frame }
-        guard let events = Compression.inflated(bytes, count: Int(count)) else { throw LinkRefusal(.badStream, "compressed events are damaged") }
+        guard let events = Compression.inflated(bytes, count: Int(count)) else {
+            throw LinkRefusal(.badStream, "compressed events are damaged")
+        }
         return isMore ? .moreEvents(events) : .events(events)
     }
 
@@ -274,11 +299,14 @@ import SystemIO
         switch refusal.reason {
         case .notMaster:
             dropAndReconnect(refusal.explanation)
-            if let master = NodeAddress(refusal.masterAddress), master != leaderAddress, master.description != context.advertisedAddress {
+            if let master = NodeAddress(refusal.masterAddress), master != leaderAddress,
+                master.description != context.advertisedAddress
+            {
                 follow(master)
             }
         case .silent, .shuttingDown, .notYet, .laterEpoch: dropAndReconnect(refusal.explanation)
-        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible, .copy:
+        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed,
+            .removed, .incompatible, .copy:
             if refusal.reason == .incompatible { hasIncompatibleSettings = true }
             // Use the longest backoff for a repeated refusal.
             if lastRefusal == refusal.explanation {
@@ -290,7 +318,9 @@ import SystemIO
             state = .refused(refusal.explanation)
             if refusal.reason == .removed { delegate.removedFromCluster() }
             // Only TLS authenticates a refusal.
-            if refusal.reason == .copy, !context.hasClusterSecret || channel?.transport != nil { delegate.refusedAsCopy(refusal.explanation) }
+            if refusal.reason == .copy, !context.hasClusterSecret || channel?.transport != nil {
+                delegate.refusedAsCopy(refusal.explanation)
+            }
             dropAndReconnect(refusal.explanation)
         }
     }
@@ -298,11 +328,19 @@ import SystemIO
     // MARK: Joining
 
     private func handleJoinReply(_ id: NodeID, _ master: NodeID, _ epoch: Epoch) {
-        guard !context.splitSide.excludes(master) else { return dropAndReconnect("a forced promotion has excluded node \(master)") }
+        guard !context.splitSide.excludes(master) else {
+            return dropAndReconnect("a forced promotion has excluded node \(master)")
+        }
         guard epoch >= delegate.elections.epoch, epoch <= WriterID.epochMax else {
             return perform(
-                machine?.refuse(LinkRefusal(.laterEpoch, "node \(master) leads epoch \(epoch), and epoch \(delegate.elections.epoch) has begun"))
-                    ?? [])
+                machine?.refuse(
+                    LinkRefusal(
+                        .laterEpoch,
+                        "node \(master) leads epoch \(epoch), and epoch \(delegate.elections.epoch) has begun"
+                    )
+                )
+                    ?? []
+            )
         }
         guard context.directory.state.id != id else { return completeAdmission(master, epoch) }
         do throws(SystemError) { try context.directory.store(id: id) } catch {
@@ -320,7 +358,9 @@ import SystemIO
 
     private func completeAdmission(_ master: NodeID, _ epoch: Epoch) {
         // A new epoch may have begun while the database's server ID was being set.
-        guard epoch >= delegate.elections.epoch else { return dropAndReconnect("epoch \(delegate.elections.epoch) has begun") }
+        guard epoch >= delegate.elections.epoch else {
+            return dropAndReconnect("epoch \(delegate.elections.epoch) has begun")
+        }
         leader = master
         self.epoch = epoch
         hasIncompatibleSettings = false
@@ -328,12 +368,14 @@ import SystemIO
         let current = channel
         reportLeaderAlive()
         guard channel === current else { return }
-        // Store the epoch before acknowledging anything. If a crash lost it, an earlier master could truncate acknowledged transactions.
+        // Store the epoch before acknowledging anything. If a crash lost it, an earlier master could truncate
+        // acknowledged transactions.
         guard delegate.elections.ensureHardStateStored() else { return dropAndReconnect("the epoch can't be stored") }
         follower.leaderAdmittedNode()
     }
 
-    /// Requests the log that follows this node's last transaction. `ends` holds the last GTID of each writer in its log, oldest first.
+    /// Requests the log that follows this node's last transaction. `ends` holds the last GTID of each writer in its
+    /// log, oldest first.
     package func requestLog(_ ends: [GTID]) { perform(machine?.resume(ends) ?? []) }
 
     /// Exchanges only heartbeats and progress reports, without receiving the log.
@@ -344,7 +386,8 @@ import SystemIO
 
     /// Starts accepting events. Call once this node's log ends at the last position it shares with the leader's.
     ///
-    /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not reset.
+    /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not
+    ///   reset.
     package func startAcceptingEvents(isSound: Bool = true) {
         machine?.logsMatched()
         if isSound { backoff.reset() }

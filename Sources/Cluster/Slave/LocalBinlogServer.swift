@@ -11,9 +11,11 @@ import Replication
 import ReplicationLog
 import SchemaCatalog
 
-/// The replication source of the slave's own database: a loopback listener that serves the journal as a MariaDB master would.
+/// The replication source of the slave's own database: a loopback listener that serves the journal as a MariaDB master
+/// would.
 @LoopActor package final class LocalBinlogServer {
-    /// The credentials that the database's replica logs in with. The password is valid for the lifetime of this process.
+    /// The credentials that the database's replica logs in with. The password is valid for the lifetime of this
+    /// process.
     package struct Login: Sendable {
         package let user: String
         package let password: String
@@ -51,9 +53,10 @@ import SchemaCatalog
     /// Ports that unprivileged users cannot bind and that IANA has not assigned.
     private static let privilegedPorts: ClosedRange<UInt16> = 954...988
 
-    /// - Parameter isOutlived: whether the database keeps running if this process is killed. It would then replicate from any process that
-    ///   binds the port, so a privileged port is preferred.
-    init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, _ window: ApplyWindow, isOutlived: Bool = false) throws {
+    /// - Parameter isOutlived: whether the database keeps running if this process is killed. It would then replicate
+    ///   from any process that binds the port, so a privileged port is preferred.
+    init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, _ window: ApplyWindow, isOutlived: Bool = false) throws
+    {
         self.window = window
         self.loop = loop
         self.log = log
@@ -65,8 +68,11 @@ import SchemaCatalog
             for port in Self.privilegedPorts.shuffled() where listener == nil { listener = try? listen(on: port) }
             guard listener == nil else { return }
             log.warning(
-                "local binlog server: should this node be killed, another user of the machine could take its port and feed the database; "
-                    + "give the node CAP_NET_BIND_SERVICE")
+                """
+                local binlog server: should this node be killed, another user of the machine could take its port and \
+                feed the database; give the node CAP_NET_BIND_SERVICE
+                """
+            )
         }
         listener = try listen(on: 0)
     }
@@ -86,7 +92,8 @@ import SchemaCatalog
             let session = try RelaySession(self, channel, connectionID: lastConnectionID)
             try channel.start(session)
             sessions[ObjectIdentifier(session)] = session
-            preAuthLimiter.register(session, slotsMax: Self.unauthenticatedMax) { [unowned session] _ in session.close() }
+            preAuthLimiter.register(session, slotsMax: Self.unauthenticatedMax) { [unowned session] _ in session.close()
+            }
             session.begin()
         } catch {
             log.warning("local binlog server: the database's replica could not be served", ["error": "\(error)"])
@@ -98,9 +105,12 @@ import SchemaCatalog
         for session in sessions.values { session.sendJournalData() }
     }
 
-    fileprivate func report(_ change: BulkChange) { if change.gtid.sequence > window.options.approvedSequence { onBulkChange?(change) } }
+    fileprivate func report(_ change: BulkChange) {
+        if change.gtid.sequence > window.options.approvedSequence { onBulkChange?(change) }
+    }
 
-    /// Records a successful login. Returns false if the session limit is exceeded, which only the database itself can cause.
+    /// Records a successful login. Returns false if the session limit is exceeded, which only the database itself can
+    /// cause.
     fileprivate func sessionAuthenticated(_ session: RelaySession) -> Bool {
         preAuthLimiter.unregister(session)
         return sessions.count - preAuthLimiter.count <= Self.sessionsMax
@@ -111,8 +121,10 @@ import SchemaCatalog
         sessions[ObjectIdentifier(session)] = nil
     }
 
-    /// Stops the database's replication if its source is a local binlog server. Replication from any other source is left unchanged.
-    package static func disconnectReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.ResultHandler<Void>) {
+    /// Stops the database's replication if its source is a local binlog server. Replication from any other source is
+    /// left unchanged.
+    package static func disconnectReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.ResultHandler<Void>)
+    {
         database.replica.disconnect(ifUserIs: user, done: done)
     }
 
@@ -147,14 +159,18 @@ import SchemaCatalog
         let login = endpoint.login
         let salt = try Digests.randomBytes(20).map { $0 == 0 ? 1 : $0 }
         session = ReplicaSession(
-            serverVersion: "10.11.0-MariaDB-ddbnode", connectionID: connectionID, salt: salt, masterServerID: RelaySession.masterServerID
+            serverVersion: "10.11.0-MariaDB-ddbnode",
+            connectionID: connectionID,
+            salt: salt,
+            masterServerID: RelaySession.masterServerID
         ) { user, salt, response in
             Digests.constantTimeEquals(user, Array(login.user.utf8))
                 && Digests.verifiesNativePassword(Array(login.password.utf8), salt: salt, response: response)
         }
     }
 
-    /// A server ID that no node uses, even before it is assigned a node ID. The database only checks that it differs from its own.
+    /// A server ID that no node uses, even before it is assigned a node ID. The database only checks that it differs
+    /// from its own.
     private static let masterServerID = UInt32.max - 1
 
     package func begin() {
@@ -170,7 +186,9 @@ import SchemaCatalog
         let now = Int64(WallClock.unixTimeMs() / 1000)
         do throws(PacketError) {
             while channel.isOpen,
-                let actions = try packetReader.next({ payload, sequence in session.received(payload: payload, sequence: sequence, now: now) })
+                let actions = try packetReader.next({ payload, sequence in
+                    session.received(payload: payload, sequence: sequence, now: now)
+                })
             {
                 perform(actions)
                 if !isAuthenticated, session.isAuthenticated {
@@ -179,7 +197,10 @@ import SchemaCatalog
                 }
             }
         } catch {
-            server.log.warning("local binlog server: the database's replica sent an invalid packet", ["error": "\(error)"])
+            server.log.warning(
+                "local binlog server: the database's replica sent an invalid packet",
+                ["error": "\(error)"]
+            )
             channel.close()
         }
     }
@@ -190,7 +211,9 @@ import SchemaCatalog
             case .send(let bytes): channel.write(bytes)
             case .startDump(let request): startDump(request)
             case .disconnect(let problem):
-                if problem != .quit { server.log.warning("local binlog server: connection ended", ["why": "\(problem)"]) }
+                if problem != .quit {
+                    server.log.warning("local binlog server: connection ended", ["why": "\(problem)"])
+                }
                 channel.closeWhenSent()
             }
         }
@@ -199,7 +222,11 @@ import SchemaCatalog
     private func startDump(_ request: DumpRequest) {
         server.log.debug("local binlog server: the database replicates", ["after": request.position.description])
         reader = JournalReader(
-            directory: server.journal.directory, after: request.position, serverID: Self.masterServerID, sequence: request.firstPacketSequence)
+            directory: server.journal.directory,
+            after: request.position,
+            serverID: Self.masterServerID,
+            sequence: request.firstPacketSequence
+        )
         reader?.planner = ApplyPlanner(checksum: Digests.crc32)
         reader?.shapeGate = ShapeGate(after: request.position)
         server.window.update()
@@ -218,15 +245,20 @@ import SchemaCatalog
         server.window.configure(reader)
         let index = server.journal.index
         let limit = server.window.lastSendableSequence
-        // Recent writes are in the page cache. A larger backlog is read on the queue, so that the loop stays responsive.
+        // Recent writes are in the page cache. A larger backlog is read on the queue, so that the loop stays
+        // responsive.
         for _ in 0..<Self.cachedReadsMax {
-            guard channel.isOpen, !channel.isOutputFull, let packets = reader.readCached(index, upTo: limit) else { break }
+            guard channel.isOpen, !channel.isOutputFull, let packets = reader.readCached(index, upTo: limit) else {
+                break
+            }
             send(packets)
         }
         guard channel.isOpen, !channel.isOutputFull else { return }
         guard reader.hasUnreadData(in: index, upTo: limit) else {
             if let check = reader.shapeCheck { server.onShapeCheck?(check) }
-            if let change = reader.unapprovedChange { server.loop.after(milliseconds: 0) { [server] in server.report(change) } }
+            if let change = reader.unapprovedChange {
+                server.loop.after(milliseconds: 0) { [server] in server.report(change) }
+            }
             return
         }
         isReading = true
@@ -256,7 +288,9 @@ import SchemaCatalog
     }
 
     private func send(_ packets: [UInt8]) {
-        if let reader, !reader.schemaChanges.isEmpty { server.onSchemaChanges?(exchange(&reader.schemaChanges, with: [])) }
+        if let reader, !reader.schemaChanges.isEmpty {
+            server.onSchemaChanges?(exchange(&reader.schemaChanges, with: []))
+        }
         lastSentMs = EventLoop.nowMs()
         channel.write(packets)
     }
@@ -269,7 +303,9 @@ import SchemaCatalog
     private func sendHeartbeatIfIdle() {
         guard channel.isOpen else { return }
         let isSilent = EventLoop.nowMs() - lastSentMs >= heartbeatIntervalMs && channel.unsentBytes == 0
-        if let reader, !isReading, !reader.isWithinEvent, !reader.fileName.isEmpty, isSilent { channel.write(reader.makeHeartbeatPacket()) }
+        if let reader, !isReading, !reader.isWithinEvent, !reader.fileName.isEmpty, isSilent {
+            channel.write(reader.makeHeartbeatPacket())
+        }
         scheduleHeartbeat()
     }
 

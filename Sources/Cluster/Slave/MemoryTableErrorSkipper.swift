@@ -25,10 +25,14 @@ package import NodeLogging
 
     /// Handles the error that stopped the appliers. `done` receives whether such errors are skipped from now on.
     package func handleApplierError(_ error: Int, _ words: String, done: @escaping @LoopActor (Bool) -> Void) {
-        guard Self.skippableErrorCodes.contains(error), skipsUntilMs == nil, let table = Self.tableName(in: words) else { return done(false) }
+        guard Self.skippableErrorCodes.contains(error), skipsUntilMs == nil, let table = Self.tableName(in: words)
+        else { return done(false) }
         replica.isMemoryTable(table) { [weak self] isMemory in
             guard let self, isMemory else { return done(false) }
-            self.log.notice("skipping row errors on a MEMORY table whose rows this node lost", ["table": table, "why": words])
+            self.log.notice(
+                "skipping row errors on a MEMORY table whose rows this node lost",
+                ["table": table, "why": words]
+            )
             self.skipsUntilMs = EventLoop.nowMs() + Self.skipDurationMs
             self.replica.setSkipsRowErrors(true) { _ in done(true) }
         }
@@ -48,7 +52,9 @@ package import NodeLogging
 
     /// Extracts the table name from MariaDB's message: `Could not execute Update_rows_v1 event on table shop.users; …`
     package static func tableName(in words: String) -> String? {
-        guard let from = words.firstRange(of: "event on table ")?.upperBound, let to = words[from...].firstIndex(of: ";") else { return nil }
+        guard let from = words.firstRange(of: "event on table ")?.upperBound,
+            let to = words[from...].firstIndex(of: ";")
+        else { return nil }
         return String(words[from..<to])
     }
 }

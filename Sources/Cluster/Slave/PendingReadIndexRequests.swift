@@ -39,10 +39,13 @@ package struct PendingReadIndexRequests {
 extension ReceiverDriver {
     private static let expiryCheckMs = 100
 
-    /// Sends a read-index request to the master. `done` is called within `replication.ackTimeoutMs`, even if the link fails.
+    /// Sends a read-index request to the master. `done` is called within `replication.ackTimeoutMs`, even if the link
+    /// fails.
     package func requestReadIndex(_ done: @escaping PendingReadIndexRequests.Completion) {
         guard link.isReceiving, !pendingReads.isFull else { return done(.failure(masterUnreachableError)) }
-        link.requestReadIndex(pendingReads.add(dueMs: EventLoop.nowMs() + context.settings.replication.ackTimeoutMs, done))
+        link.requestReadIndex(
+            pendingReads.add(dueMs: EventLoop.nowMs() + context.settings.replication.ackTimeoutMs, done)
+        )
         scheduleExpiry()
     }
 
@@ -57,7 +60,9 @@ extension ReceiverDriver {
         pendingReads.expiryTimer = context.loop.after(milliseconds: Self.expiryCheckMs) { [weak self] in
             guard let self else { return }
             self.pendingReads.expiryTimer = nil
-            for done in self.pendingReads.remove(dueBy: EventLoop.nowMs()) { done(.failure(self.readIndexTimeoutError)) }
+            for done in self.pendingReads.remove(dueBy: EventLoop.nowMs()) {
+                done(.failure(self.readIndexTimeoutError))
+            }
             self.scheduleExpiry()
         }
     }
@@ -65,7 +70,10 @@ extension ReceiverDriver {
     private var masterUnreachableError: ReplyError {
         ReplyError(
             .masterUnreachable,
-            "the master at \(delegate.masterDescription) can't be reached for a linearizable read; use .consistency session to keep reading"
+            """
+            the master at \(delegate.masterDescription) can't be reached for a linearizable read; use .consistency \
+            session to keep reading
+            """
         )
     }
 
@@ -73,10 +81,11 @@ extension ReceiverDriver {
         ReplyError(
             .masterUnreachable,
             """
-            the master at \(delegate.masterDescription) did not confirm within \(context.settings.replication.ackTimeoutMs) ms \
-            (replication.ackTimeoutMs) what a \
-            linearizable read must see, so nothing was read; use .consistency session to keep reading
-            """)
+            the master at \(delegate.masterDescription) did not confirm within \
+            \(context.settings.replication.ackTimeoutMs) ms (replication.ackTimeoutMs) what a linearizable read must \
+            see, so nothing was read; use .consistency session to keep reading
+            """
+        )
     }
 
     func failPendingReads() { for done in pendingReads.remove(dueBy: .max) { done(.failure(masterUnreachableError)) } }

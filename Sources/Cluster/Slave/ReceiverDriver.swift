@@ -55,13 +55,15 @@ import Telemetry
 
     // MARK: Frames
 
-    /// Applies backpressure if the disk is slower than the link, or if the journal is full and the database must apply some of it first.
+    /// Applies backpressure if the disk is slower than the link, or if the journal is full and the database must apply
+    /// some of it first.
     private func updateBackpressure() {
         // The newest file is never purged, so waiting cannot shrink a journal of one file.
         let canShrink = journal.index.segments.count > 1
         let isFull =
             journal.pendingBytes > Self.pendingBytesMax
-            || (link.state == .receiving && canShrink && journal.index.totalBytes > context.settings.replication.journalBytesMax)
+            || (link.state == .receiving && canShrink
+                && journal.index.totalBytes > context.settings.replication.journalBytesMax)
         link.setLogStreamPaused(isFull)
     }
 
@@ -100,18 +102,23 @@ import Telemetry
         }
     }
 
-    /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was acknowledged to a client.
+    /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was
+    /// acknowledged to a client.
     private func alignJournal(after stated: Position) {
         let epoch = link.epoch
         let common: Position = context.directory.state.sentLimits.commonPosition(stated)
         guard let leader = link.leader else { return }
         let current = link.channel
         // After a split, the database may still be applying entries that only the other side committed.
-        let committed: Position = context.directory.state.yieldedToRival ? slave.replica.highestApplicablePosition : .start
-        // The leader would continue after `stated`, so a truncation cannot remove transactions whose GTIDs this node has issued again.
+        let committed: Position =
+            context.directory.state.yieldedToRival ? slave.replica.highestApplicablePosition : .start
+        // The leader would continue after `stated`, so a truncation cannot remove transactions whose GTIDs this node
+        // has issued again.
         let match = LogMatch(
-            common: common, logEnd: journal.writtenPosition,
-            applied: max(context.appliedPosition.value, committed, common == stated ? .start : stated))
+            common: common,
+            logEnd: journal.writtenPosition,
+            applied: max(context.appliedPosition.value, committed, common == stated ? .start : stated)
+        )
         do throws(SystemError) {
             try raiseAlarmIfAcknowledged(match, after: common)
             if common == stated {
@@ -142,11 +149,15 @@ import Telemetry
                     self.context.log.logAndAudit(
                         Incident.logTruncatedEvent,
                         [
-                            "transactions": "\(cut.transactionCount)", "after": "\(position)", "first": cut.firstGTID.map { "\($0)" } ?? "-",
-                            "last": cut.lastGTID.map { "\($0)" } ?? "-", "saved": cut.savedPath ?? "-", "epoch": "\(epoch)",
+                            "transactions": "\(cut.transactionCount)", "after": "\(position)",
+                            "first": cut.firstGTID.map { "\($0)" } ?? "-", "last": cut.lastGTID.map { "\($0)" } ?? "-",
+                            "saved": cut.savedPath ?? "-", "epoch": "\(epoch)",
                             "reason": "epoch \(epoch) of node \(leader) began without it",
-                            "summary": "\(count) taken back on node \(self.context.id), kept in \(cut.savedPath ?? "no file")",
-                        ], as: .warning)
+                            "summary":
+                                "\(count) taken back on node \(self.context.id), kept in \(cut.savedPath ?? "no file")",
+                        ],
+                        as: .warning
+                    )
                     self.startReceiving()
                 case .failure(let problem):
                     guard case .positionNotInJournal = problem else { return self.journalFailed(problem) }
@@ -158,17 +169,22 @@ import Telemetry
         }
     }
 
-    /// Applied entries were committed. Others can have been acknowledged only if commits wait for fewer nodes than an election needs.
+    /// Applied entries were committed. Others can have been acknowledged only if commits wait for fewer nodes than an
+    /// election needs.
     private func raiseAlarmIfAcknowledged(_ match: LogMatch, after common: Position) throws(SystemError) {
         // A node that gave way after a split has decided this already, with more knowledge.
-        guard !context.directory.state.yieldedToRival, journal.history.lastWrite(after: common.sequence, since: .first) != nil else { return }
+        guard !context.directory.state.yieldedToRival,
+            journal.history.lastWrite(after: common.sequence, since: .first) != nil
+        else { return }
         let mayBeAcknowledged: Bool =
             switch match {
             case .same: false
             case .cut: context.electionRules.mayLoseAcknowledgedWrites(context.membership.memberSet)
             case .diverged: context.hasAutomaticFailover || Epoch.first < link.epoch
             }
-        if mayBeAcknowledged { try CutOffAlarm(context).raise(after: common, why: "the master of epoch \(link.epoch) lacks them") }
+        if mayBeAcknowledged {
+            try CutOffAlarm(context).raise(after: common, why: "the master of epoch \(link.epoch) lacks them")
+        }
     }
 
     private func startReceiving() {
@@ -176,7 +192,9 @@ import Telemetry
         // With a full disk the slave reconnects five times a second, so log only while the journal is writable.
         if journalWriteError == nil {
             context.log.logAndAudit(
-                "receiving from the master", ["master": "\(link.leaderAddress?.description ?? "-")", "after": "\(journal.writtenPosition)"])
+                "receiving from the master",
+                ["master": "\(link.leaderAddress?.description ?? "-")", "after": "\(journal.writtenPosition)"]
+            )
         }
         slave.replica.startDatabaseIfAllowed()
         link.reportProgress()
@@ -185,10 +203,13 @@ import Telemetry
 
     private func reportNeedsSnapshot(_ why: String) {
         link.state = .gone(why)
-        // This former master's database is waiting to learn whether its last writes survived. The new master cannot tell, so rebuild.
+        // This former master's database is waiting to learn whether its last writes survived. The new master cannot
+        // tell, so rebuild.
         if slave.replica.isAwaitingInDoubtOutcome { slave.rebuildDivergedDatabase(why) }
         context.log.warning(
-            "the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.writtenPosition)", "why": why])
+            "the master can't send what comes next: this slave needs a snapshot",
+            ["position": "\(journal.writtenPosition)", "why": why]
+        )
         link.reportProgress()
         slave.considerSnapshot()
     }
@@ -210,7 +231,9 @@ import Telemetry
 
     func journalFailed(_ problem: JournalProblem) {
         // Every attempt fails the same way until an operator frees space, so log the error once.
-        if journalWriteError != problem.description { context.log.error("the journal can't be written", ["error": problem.description]) }
+        if journalWriteError != problem.description {
+            context.log.error("the journal can't be written", ["error": problem.description])
+        }
         journalWriteError = problem.description
         link.state = .journalFailed(problem.description)
         link.dropAndReconnect(problem.description)

@@ -13,7 +13,8 @@ package import ReplicationLog
 package import Snapshots
 import SystemIO
 
-/// This node's database as a replica of its own journal: controls when it starts, where it resumes, and how far it may apply.
+/// This node's database as a replica of its own journal: controls when it starts, where it resumes, and how far it may
+/// apply.
 @LoopActor package final class Replica: CopiedReplica {
 
     package let context: NodeContext
@@ -34,9 +35,11 @@ import SystemIO
     private var isPurging = false
     private var hasStartedDatabase = false
     private var isClosed = false
-    /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database is then reset.
+    /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database
+    /// is then reset.
     var hasReplacedDivergedData = false
-    /// Whether the master's log has, or will have, other transactions under GTIDs of the journal. Only a new database ends that.
+    /// Whether the master's log has, or will have, other transactions under GTIDs of the journal. Only a new database
+    /// ends that.
     var hasForkedJournal: Bool = false
     /// Whether the database must stay down until a snapshot has replaced it.
     package var isAwaitingSnapshot = false
@@ -62,14 +65,24 @@ import SystemIO
         self.snapshotServer = snapshots
         self.journal = journal
         window = ApplyWindow(context.loop, journal, context.appliedPosition)
-        binlogServer = try LocalBinlogServer(context.loop, context.log, journal, window, isOutlived: context.settings.database.mode == .external)
+        binlogServer = try LocalBinlogServer(
+            context.loop,
+            context.log,
+            journal,
+            window,
+            isOutlived: context.settings.database.mode == .external
+        )
         applier = Applier(context.loop, context.database, context.log)
         applyHold = ApplyHold(context.loop, window, journal)
         binlog = SlaveBinlog(context, journal, window, applier)
         bulkChanges = BulkChangeApplier(context, window, applier)
         shapes = ShapeChecker(context, window)
         readerWatchdog = BlockingReaderWatchdog(context)
-        positionPoll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
+        positionPoll = PositionPoll(
+            context.database,
+            as: .slave,
+            idleMs: min(500, context.settings.replication.heartbeatMs)
+        )
         positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
         positionPoll.onAdvance = { [weak self] in
             context.database.schema.didApply(upTo: context.appliedPosition.value)
@@ -122,21 +135,29 @@ import SystemIO
 
     var hasPartialBinlog: Bool { binlog.isPartial }
 
-    private var hasWork: Bool { !isBeingCopied && (bulkChanges.isBusy || context.appliedPosition.value.sequence < window.lastSendableSequence) }
+    private var hasWork: Bool {
+        !isBeingCopied && (bulkChanges.isBusy || context.appliedPosition.value.sequence < window.lastSendableSequence)
+    }
 
-    /// Calls `done` with nil once the database's binlog has every transaction from now on, or with the reason why it cannot.
+    /// Calls `done` with nil once the database's binlog has every transaction from now on, or with the reason why it
+    /// cannot.
     package func completeBinlog(_ done: @escaping @LoopActor (String?) -> Void) { binlog.complete(done) }
 
-    /// After a failure, the transactions are applied one by one, so that the position names the one that fails. Returns whether any was merged.
+    /// After a failure, the transactions are applied one by one, so that the position names the one that fails. Returns
+    /// whether any was merged.
     private func stopMergingSentTransactions() -> Bool {
-        guard window.options.omitsBinlog, window.options.mergesAfter <= context.appliedPosition.value.sequence else { return false }
+        guard window.options.omitsBinlog, window.options.mergesAfter <= context.appliedPosition.value.sequence else {
+            return false
+        }
         window.options.mergesAfter = window.lastSendableSequence
         return true
     }
 
     var applierState: Applier.State { applyFailure.map(Applier.State.failed) ?? applier.state }
     /// The reason the database fails to apply the journal, or nil if it is applying or not running.
-    package var applyFailure: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { shapes.mismatch?.failure } }
+    package var applyFailure: ApplyFailure? {
+        if case .failed(let trouble) = applier.state { trouble } else { shapes.mismatch?.failure }
+    }
 
     /// The table whose shape keeps the database from applying, as `database.table`.
     package var mismatchedTable: String? { shapes.mismatch.map { "\($0.table.database).\($0.table.table)" } }
@@ -144,7 +165,8 @@ import SystemIO
     package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
     package var cannotApplyReason: String? {
-        applyFailure?.description ?? crashDifference ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
+        applyFailure?.description ?? crashDifference
+            ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
     }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
@@ -156,7 +178,8 @@ import SystemIO
         set { applier.isBeingCopied = newValue }
     }
 
-    /// Whether the end of the node's log is known. With a new journal, it is unknown until the database's position has been read.
+    /// Whether the end of the node's log is known. With a new journal, it is unknown until the database's position has
+    /// been read.
     package var isLogEndKnown: Bool { isReconciled || !journal.isEmptyAndNew }
 
     /// The end of the node's log: the journal's end or the database's position, whichever is later.
@@ -173,7 +196,9 @@ import SystemIO
         case .undecided: return
         case .rolledBack:
             context.log.notice(
-                "rolling back the database's last writes as master, which the cluster does not have", ["upto": "\(unsettled ?? .start)"])
+                "rolling back the database's last writes as master, which the cluster does not have",
+                ["upto": "\(unsettled ?? .start)"]
+            )
             startDatabase(rollsBack: true)
         }
     }
@@ -181,7 +206,12 @@ import SystemIO
     private func startDatabase(rollsBack: Bool) {
         hasStartedDatabase = true
         context.database.server?.start(
-            DatabaseServer.StartParameters(role: .slave, serverID: WriterID.nonMasterServerID(context.id), rollsBack: rollsBack))
+            DatabaseServer.StartParameters(
+                role: .slave,
+                serverID: WriterID.nonMasterServerID(context.id),
+                rollsBack: rollsBack
+            )
+        )
     }
 
     /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
@@ -203,7 +233,9 @@ import SystemIO
     private func configureAndReconcile(_ done: @escaping @LoopActor (String?) -> Void) {
         context.database.configureAsSlave(serverID: WriterID.nonMasterServerID(context.id)) { [weak self] result in
             guard let self else { return }
-            if case .failure(let error) = result { return done("the database could not be configured as a slave: \(error)") }
+            if case .failure(let error) = result {
+                return done("the database could not be configured as a slave: \(error)")
+            }
             self.applier.readPositions(own: [self.context.id, .unassigned]) { [weak self] result in
                 switch result {
                 case .failure(let error): done("the database's position could not be read: \(error)")
@@ -215,13 +247,17 @@ import SystemIO
 
     /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        do throws(SystemError) { if positions.hasOwnTail { try crashRecovery.recoveryWroteToBinlog() } } catch { return done("\(error)") }
+        do throws(SystemError) { if positions.hasOwnTail { try crashRecovery.recoveryWroteToBinlog() } } catch {
+            return done("\(error)")
+        }
         if let why = crashDifference {
             // An elected node ships its log, and then hands over.
             if !isTakingOver { onDiverged?(why) }
             return done(why)
         }
-        guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
+        guard positions.hasOwnTail, context.settings.database.mode == .private else {
+            return repairBinlog(positions, done)
+        }
         context.database.binlog.endsWithForeignWrite { [weak self] result in
             switch result {
             case .failure(let error): done("the database's binlog could not be read: \(error)")
@@ -235,23 +271,33 @@ import SystemIO
     }
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that its binlog has.
+        // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that
+        // its binlog has.
         let mayLackRows = context.directory.machineRestarted || crashRecovery.verdict == .binlogIsAhead
-        let isDoubtful = mayLackRows && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
+        let isDoubtful =
+            mayLackRows && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
         guard isDoubtful || positions.hasOwnTail else { return alignJournal(positions, done) }
-        // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode would reject the
-        // replayed transactions.
+        // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode
+        // would reject the replayed transactions.
         context.log.warning(
-            "the database's binlog disagrees with its tables; replaying the missing transactions from the journal", ["after": "\(positions.slave)"])
+            "the database's binlog disagrees with its tables; replaying the missing transactions from the journal",
+            ["after": "\(positions.slave)"]
+        )
         // A DDL statement that completed except for its position update counts as applied, unless the machine crashed.
         let applied = isDoubtful ? positions.slave : max(positions.slave, positions.binlog)
-        // A DDL statement may be applied but unrecorded. Store that fact now, because the reset deletes the binlog that shows it.
+        // A DDL statement may be applied but unrecorded. Store that fact now, because the reset deletes the binlog that
+        // shows it.
         if positions.hasOwnTail {
-            do throws(SystemError) { try context.directory.store(doubtAfter: applied) } catch { return done("\(error)") }
+            do throws(SystemError) { try context.directory.store(doubtAfter: applied) } catch {
+                return done("\(error)")
+            }
         }
         context.database.binlog.reset(after: applied) { [weak self] result in
             if case .failure(let error) = result { return done("the database's binlog could not be reset: \(error)") }
-            self?.alignJournal(Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail), done)
+            self?.alignJournal(
+                Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail),
+                done
+            )
         }
     }
 
@@ -261,7 +307,8 @@ import SystemIO
         let applied = max(positions.slave, positions.binlog)
         // A sequence number truncated in a failover may have been reused since, so compare the whole GTID.
         let parts =
-            journal.history.contradicts(applied) || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
+            journal.history.contradicts(applied)
+            || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
             || hasForkedJournal && hasReplacedDivergedData
         if parts, !hasReplacedDivergedData {
             let why = "its database is at \(applied), which the cluster's log does not hold"
@@ -269,14 +316,20 @@ import SystemIO
             return done(why)
         }
         do throws(SystemError) {
-            if hasReplacedDivergedData || crashRecovery.verdict == .binlogIsAhead { try crashRecovery.databaseReconciled() }
+            if hasReplacedDivergedData || crashRecovery.verdict == .binlogIsAhead {
+                try crashRecovery.databaseReconciled()
+            }
             try context.directory.storeBootID()
             try context.directory.store(unsettled: nil)
-            if context.directory.state.inDoubtDDLAfter ?? applied != applied { try context.directory.store(doubtAfter: nil) }
+            if context.directory.state.inDoubtDDLAfter ?? applied != applied {
+                try context.directory.store(doubtAfter: nil)
+            }
         } catch {
             return done("\(error)")
         }
-        if let repaired { context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"]) }
+        if let repaired {
+            context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"])
+        }
         if hasReplacedDivergedData {
             // The replaced database may have been further along its own history.
             context.appliedPosition.reset()
@@ -284,10 +337,16 @@ import SystemIO
         }
         context.appliedPosition.recordPolledPosition(to: applied)
         if commitLimit != .all { updateCommitLimit(.upTo(applied)) }
-        let reaches = !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied && applied <= journal.writtenPosition
-        if reaches || (journal.index.segments.isEmpty && journal.writtenPosition == applied) { return startApplying(repaired, done) }
+        let reaches =
+            !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied
+            && applied <= journal.writtenPosition
+        if reaches || (journal.index.segments.isEmpty && journal.writtenPosition == applied) {
+            return startApplying(repaired, done)
+        }
         context.log.notice(
-            "the journal is being reset to the database's position", ["journal": "\(journal.writtenPosition)", "database": "\(applied)"])
+            "the journal is being reset to the database's position",
+            ["journal": "\(journal.writtenPosition)", "database": "\(applied)"]
+        )
         // Flush the database first, because after the reset the journal cannot replay what a crash would lose.
         context.database.binlog.flush { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
@@ -326,7 +385,9 @@ import SystemIO
         onJournalReset?()
         journal.rescan { [weak self] problem in
             guard let self else { return }
-            if let problem { return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"]) }
+            if let problem {
+                return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"])
+            }
             self.journal.logFindings(self.context.log)
         }
     }
@@ -344,14 +405,20 @@ import SystemIO
         window.options.mergesAfter = 0
         bulkChanges.indexes.recover { [self] problem in
             if let problem { return done(problem) }
-            binlog.prepare(at: applied) { [self] problem in if let problem { done(problem) } else { startReplicaThreads(repaired, done) } }
+            binlog.prepare(at: applied) { [self] problem in
+                if let problem { done(problem) } else { startReplicaThreads(repaired, done) }
+            }
         }
     }
 
     private func startReplicaThreads(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
         guard !isClosed else { return }
-        applier.start(port: binlogServer.port, login: binlogServer.login, repaired: repaired, doubtfulAfter: context.directory.state.inDoubtDDLAfter)
-        {
+        applier.start(
+            port: binlogServer.port,
+            login: binlogServer.login,
+            repaired: repaired,
+            doubtfulAfter: context.directory.state.inDoubtDDLAfter
+        ) {
             [weak self] problem in
             guard let self, !self.isClosed else { return }
             if let problem { return done(problem) }
@@ -380,7 +447,9 @@ import SystemIO
 
     // MARK: Apply limit
 
-    var highestApplicablePosition: Position { applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition) }
+    var highestApplicablePosition: Position {
+        applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition)
+    }
 
     package func updateCommitLimit(_ new: CommitLimit) {
         if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() }
@@ -405,7 +474,8 @@ import SystemIO
         startDatabaseIfAllowed()
     }
 
-    /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap in the journal.
+    /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap
+    /// in the journal.
     private func updateBinlogServerLimit() {
         switch commitLimit {
         case .all: window.sequenceLimit = .max
@@ -437,14 +507,19 @@ import SystemIO
             case .success:
                 self.context.replicationLog.retainJournalFiles(upTo: applied, includingNewest: false)
                 self.journal.purge(upTo: applied)
-            case .failure(let error): self.context.log.warning("the database could not be flushed, so the journal is kept", ["error": "\(error)"])
+            case .failure(let error):
+                self.context.log.warning(
+                    "the database could not be flushed, so the journal is kept",
+                    ["error": "\(error)"]
+                )
             }
         }
     }
 
     // MARK: Promotion and shutdown
 
-    /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an error message or nil.
+    /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an
+    /// error message or nil.
     package func releaseForPromotion(_ done: @escaping @LoopActor (String?) -> Void) {
         bulkChanges.indexes.dropUrgently { [self] areDropped in
             guard areDropped else { return done("the database stopped before a temporary index was dropped") }
@@ -456,7 +531,9 @@ import SystemIO
 
     private func endReplication(_ done: @escaping @LoopActor (String?) -> Void) {
         context.database.replica.endReplication(flushesLogs: !binlog.isPartial) { [self] result in
-            if case .failure(let error) = result { return done("the database could not be configured as a master: \(error)") }
+            if case .failure(let error) = result {
+                return done("the database could not be configured as a master: \(error)")
+            }
             if binlog.isPartial { binlog.restartAtAppliedPosition(done) } else { done(nil) }
         }
     }

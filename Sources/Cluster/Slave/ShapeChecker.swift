@@ -11,8 +11,8 @@ import SystemIO
 
 /// Compares the slave's tables with the shapes of the rows at which the `ShapeGate` has stopped.
 ///
-/// A difference is an apply failure, so the slave keeps acknowledging and rebuilds itself. The comparison is repeated meanwhile, because an
-/// operator may correct the table.
+/// A difference is an apply failure, so the slave keeps acknowledging and rebuilds itself. The comparison is repeated
+/// meanwhile, because an operator may correct the table.
 @LoopActor final class ShapeChecker {
     private static let retryMs: Int = 500
     private static let recheckMs: Int = 2000
@@ -39,8 +39,11 @@ import SystemIO
     }
 
     func examine(_ check: ShapeCheck) {
-        // After a failure, the database asks for earlier transactions again, and the check in progress would wait for those forever.
-        guard task == nil || check.gtid.sequence < checkedSequence, window.shapeApproval?.gtid != check.gtid else { return }
+        // After a failure, the database asks for earlier transactions again, and the check in progress would wait for
+        // those forever.
+        guard task == nil || check.gtid.sequence < checkedSequence, window.shapeApproval?.gtid != check.gtid else {
+            return
+        }
         task?.cancel()
         checkedSequence = check.gtid.sequence
         task = Task {
@@ -77,7 +80,12 @@ import SystemIO
     }
 
     private func report(_ difference: String, of table: TableMap.Name) {
-        let failure: ApplyFailure = ApplyFailure(error: 0, explanation: difference, after: context.appliedPosition.value, isLasting: true)
+        let failure: ApplyFailure = ApplyFailure(
+            error: 0,
+            explanation: difference,
+            after: context.appliedPosition.value,
+            isLasting: true
+        )
         guard !Task.isCancelled, failure != mismatch?.failure else { return }
         mismatch = (table, failure)
         context.log.logAndAudit("a table has another shape than the master's rows", ["what": difference], as: .error)
@@ -85,7 +93,9 @@ import SystemIO
 
     private func awaitApplied(_ sequence: UInt64) async {
         while !Task.isCancelled {
-            if await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.waitMs, on: context.loop) { return }
+            if await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.waitMs, on: context.loop) {
+                return
+            }
         }
     }
 }

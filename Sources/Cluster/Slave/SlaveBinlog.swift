@@ -10,7 +10,8 @@ import NodeLogging
 import ReplicationLog
 import SystemIO
 
-/// Keeps ordinary transactions out of a slave's binlog while nothing reads it, and starts a complete binlog when something does.
+/// Keeps ordinary transactions out of a slave's binlog while nothing reads it, and starts a complete binlog when
+/// something does.
 ///
 ///     complete ──unused──► partial ──needed──► draining ──applied──► restarting ──► complete
 @LoopActor final class SlaveBinlog {
@@ -51,7 +52,9 @@ import SystemIO
 
     /// Call this periodically while the database applies the journal.
     func omitIfUnused() {
-        guard !isPartial, mayOmit, waiters.isEmpty, !applier.isBeingCopied, EventLoop.nowMs() >= context.replicationLog.binlogNeededUntilMs else {
+        guard !isPartial, mayOmit, waiters.isEmpty, !applier.isBeingCopied,
+            EventLoop.nowMs() >= context.replicationLog.binlogNeededUntilMs
+        else {
             return
         }
         do throws(SystemError) { try context.directory.store(hasPartialBinlog: true) } catch { return }
@@ -73,7 +76,9 @@ import SystemIO
         guard applier.state != .stopped else { return finish("its database is not applying the log") }
         let isDrained = !isPartial || applier.state != .running || context.appliedPosition.value.sequence >= sequence
         if isDrained, !isApplyingBulkChange() { return isPartial ? stopAndRestart() : finish(nil) }
-        guard EventLoop.nowMs() < deadlineMs else { return finish("its database is busy with a long transaction, or waits for a lock") }
+        guard EventLoop.nowMs() < deadlineMs else {
+            return finish("its database is busy with a long transaction, or waits for a lock")
+        }
         context.loop.after(milliseconds: Self.drainCheckMs) { [self] in awaitDrained(sequence, deadlineMs: deadlineMs) }
     }
 
@@ -110,7 +115,9 @@ import SystemIO
         if history.end != applied { history = LogHistory(state: applied.gtid.map { [$0] } ?? []) }
         context.replicationLog.restartBinlog(after: history) { [self] problem in
             window.options.omitsBinlog = isPartial && mayOmit
-            if problem == nil { context.log.info("the database's binlog is complete from here on", ["after": "\(applied)"]) }
+            if problem == nil {
+                context.log.info("the database's binlog is complete from here on", ["after": "\(applied)"])
+            }
             done(problem)
         }
     }

@@ -58,7 +58,8 @@ extension SlaveDelegate {
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
         profile.rebuildRequest = rebuildRequest
         profile.verification = differencesText
-        profile.definitionCursor = context.isWitness ? nil : context.database.schema.shared.definitionChanges.cursor.description
+        profile.definitionCursor =
+            context.isWitness ? nil : context.database.schema.shared.definitionChanges.cursor.description
         profile.mismatchedTable = mismatchedTable
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
@@ -74,7 +75,10 @@ extension SlaveDelegate {
     func refuseLink(_ channel: Channel, of role: String) {
         let known = masterAddress.map { "its master is at \($0)" } ?? "it knows no master now"
         let refusal = LinkRefusal(
-            .notMaster, "node \(context.id) at \(context.advertisedAddress) is a \(role); \(known)", master: masterAddress?.description ?? "")
+            .notMaster,
+            "node \(context.id) at \(context.advertisedAddress) is a \(role); \(known)",
+            master: masterAddress?.description ?? ""
+        )
         let frame = Frame.refused(refusal)
         channel.write { frame.encode(into: &$0) }
         channel.closeWhenSent()
@@ -84,9 +88,12 @@ extension SlaveDelegate {
 extension FollowingRole {
     /// The cluster's problem according to the master, or nil if the cluster is healthy.
     package var clusterProblem: String? {
-        guard link.hasRecentHeartbeat, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
+        guard link.hasRecentHeartbeat, let heartbeat = link.lastHeartbeat else {
+            return "This node does not hear its master."
+        }
         // The heartbeat may show a member's problem before the profile does.
-        return link.masterProfile?.healthProblem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.healthProblem).first
+        return link.masterProfile?.healthProblem.map { "The master reports: \($0)" }
+            ?? heartbeat.nodes.lazy.compactMap(\.healthProblem).first
     }
 }
 

@@ -8,9 +8,11 @@ import Snapshots
 
 /// The conditions under which a slave receives or donates a snapshot.
 extension SlaveRole: SnapshotJoiner {
-    /// Decides whether a snapshot is needed. Call when the master reports its position, or reports that it cannot send the next transaction.
+    /// Decides whether a snapshot is needed. Call when the master reports its position, or reports that it cannot send
+    /// the next transaction.
     func considerSnapshot() {
-        // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges from its own.
+        // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges
+        // from its own.
         if snapshot.isForced, link.isJoined {
             if !mayBeNeededForTakeover { snapshot.beginForcedSnapshot() }
             return
@@ -18,10 +20,17 @@ extension SlaveRole: SnapshotJoiner {
         guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.hasHeartbeatOnLink else { return }
         let gone: String? = if case .gone(let why) = link.state { why } else { nil }
         snapshot.beginIfNeeded(
-            SnapshotPolicy.Inputs(written: journal.writtenPosition, applied: context.appliedPosition.value, master: heartbeat.position, gone: gone))
+            SnapshotPolicy.Inputs(
+                written: journal.writtenPosition,
+                applied: context.appliedPosition.value,
+                master: heartbeat.position,
+                gone: gone
+            )
+        )
     }
 
-    /// An elected node donates only once a majority holds its log. A forced snapshot ends this node's acknowledgements, so it must come later.
+    /// An elected node donates only once a majority holds its log. A forced snapshot ends this node's acknowledgements,
+    /// so it must come later.
     private var mayBeNeededForTakeover: Bool {
         switch link.state {
         case .connecting, .receiving, .away:
@@ -35,7 +44,8 @@ extension SlaveRole: SnapshotJoiner {
     package var isTakingSnapshot: Bool { snapshot.isInProgress }
     /// Whether this node, if elected, could only ship its log and not serve clients.
     package var cannotServe: Bool {
-        replica.cannotApplyReason != nil || isTakingSnapshot || context.probe.healthProblem != nil || link.hasIncompatibleSettings
+        replica.cannotApplyReason != nil || isTakingSnapshot || context.probe.healthProblem != nil
+            || link.hasIncompatibleSettings
     }
     func suspendLink() { receiver.suspendReceiving() }
     func resumeLink() { receiver.resumeReceiving() }
@@ -43,7 +53,9 @@ extension SlaveRole: SnapshotJoiner {
     /// The reason this node cannot donate a snapshot, or nil if it can.
     package var snapshotRefusal: String? {
         if snapshot.isInProgress { return "it is taking a snapshot itself" }
-        guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database is not applying the log" }
+        guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else {
+            return "its database is not applying the log"
+        }
         if delegate.divergedNodes.contains(context.id) { return "it differs from the master" }
         return context.appliedPosition.value == .start ? "it has no data yet" : nil
     }
@@ -73,7 +85,10 @@ extension SlaveRole: SnapshotJoiner {
     }
     package var masterAddress: NodeAddress? { link.leaderAddress }
 
-    func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
+    func replaceDatabase(
+        _ work: @escaping @Sendable () throws -> Void,
+        done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
+    ) {
         context.database.server?.replaceFiles(work, done: done)
     }
 

@@ -13,7 +13,8 @@ package import ReplicationLog
 package import Snapshots
 import Telemetry
 
-/// The role of a node that follows or looks for a master. It writes the master's events to the journal, from which the database applies them.
+/// The role of a node that follows or looks for a master. It writes the master's events to the journal, from which the
+/// database applies them.
 @LoopActor package final class SlaveRole: FollowingRole {
     private static let tickIntervalMs = 500
     /// A database with a backlog counts as stalled after this long without progress.
@@ -48,8 +49,12 @@ import Telemetry
         self.replica = replica
         replica.reinstallCallbacks()
         replica.isTakingOver = false
-        replica.prepareDatabase = { [weak self] done in if let self { self.snapshot.finishPendingRestore(done) } else { done(nil) } }
-        replica.onApplyingStarted = { [weak self] done in if let self { self.databaseStartedApplying(done) } else { done(nil) } }
+        replica.prepareDatabase = { [weak self] done in
+            if let self { self.snapshot.finishPendingRestore(done) } else { done(nil) }
+        }
+        replica.onApplyingStarted = { [weak self] done in
+            if let self { self.databaseStartedApplying(done) } else { done(nil) }
+        }
         replica.onAppliedPositionMoved = { [weak self] in
             guard let self else { return }
             self.stalenessTracker.recordApplied(self.context.appliedPosition.value)
@@ -75,14 +80,18 @@ import Telemetry
         scheduleTick()
     }
 
-    /// Connects to the master, and starts the database unless the outcome of its last writes as master is still unknown.
+    /// Connects to the master, and starts the database unless the outcome of its last writes as master is still
+    /// unknown.
     package func begin() {
         // Retain the binlog that the other nodes would need if this slave became master.
         context.replicationLog.beginRetention { [weak self, context] in
-            self?.link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.receivedPosition).min() ?? .start
+            self?.link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(
+                \.receivedPosition
+            ).min() ?? .start
         }
         replica.startDatabaseIfAllowed()
-        // With an empty journal, the resume position comes from the database, so the link starts only when the database is up.
+        // With an empty journal, the resume position comes from the database, so the link starts only when the database
+        // is up.
         if replica.isLogEndKnown || replica.isAwaitingSnapshot { link.begin() }
     }
 
@@ -111,14 +120,19 @@ import Telemetry
             return true
         }
         // A voter with a private database keeps voting and receiving the log even if that database does not start.
-        guard context.membership.memberSet.voters.contains(context.id), context.settings.database.mode == .private else { return false }
+        guard context.membership.memberSet.voters.contains(context.id), context.settings.database.mode == .private
+        else { return false }
         rebuilder.databaseFailed(why)
         return true
     }
 
     /// Schedules a rebuild, because the database contains transactions that the cluster does not have.
     package func rebuildDivergedDatabase(_ why: String) {
-        context.log.logAndAudit("this node's database parted from the cluster; it is built again from a snapshot", ["why": why], as: .error)
+        context.log.logAndAudit(
+            "this node's database parted from the cluster; it is built again from a snapshot",
+            ["why": why],
+            as: .error
+        )
         snapshot.forceSnapshot(why)
         considerSnapshot()
     }
@@ -127,7 +141,10 @@ import Telemetry
         if let error = snapshot.notReady { return error }
         if let explanation = rebuilder.databaseFailureMessage { return ReplyError(.databaseDown, explanation) }
         guard replica.isAwaitingInDoubtOutcome else { return nil }
-        return ReplyError(.notReady, "this node was master, and must learn the outcome of its last writes before it serves; try again shortly")
+        return ReplyError(
+            .notReady,
+            "this node was master, and must learn the outcome of its last writes before it serves; try again shortly"
+        )
     }
 
     package func databaseIsDown() {
@@ -150,21 +167,33 @@ import Telemetry
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: applyFailureSummary,
+            received: journal.durablePosition,
+            applied: context.appliedPosition.value,
+            state: state,
+            cause: applyFailureSummary,
             heartbeat: link.lastHeartbeatNumber,
-            members: "\(context.membership.memberSet.stamp)")
+            members: "\(context.membership.memberSet.stamp)"
+        )
     }
 
     private var applyFailureSummary: String? {
-        replica.applyFailure.map { String(decoding: $0.description.replacing("\n", with: " ").utf8.prefix(Self.applyFailureBytesMax), as: UTF8.self) }
+        replica.applyFailure.map {
+            String(
+                decoding: $0.description.replacing("\n", with: " ").utf8.prefix(Self.applyFailureBytesMax),
+                as: UTF8.self
+            )
+        }
     }
 
     /// Called when the master has reported its position or the database has advanced.
     func checkCaughtUp() {
-        if let heartbeat = link.lastHeartbeat { stalenessTracker.heard(heartbeat.position, nowMs: link.lastHeartbeatMs) }
+        if let heartbeat = link.lastHeartbeat {
+            stalenessTracker.heard(heartbeat.position, nowMs: link.lastHeartbeatMs)
+        }
         stalenessTracker.recordApplied(context.appliedPosition.value)
         logLossMonitor.checkForLoss()
-        guard let ready = whenCaughtUp, let goal = link.lastHeartbeat?.position, goal <= context.appliedPosition.value else { return }
+        guard let ready = whenCaughtUp, let goal = link.lastHeartbeat?.position, goal <= context.appliedPosition.value
+        else { return }
         whenCaughtUp = nil
         ready()
     }
@@ -202,11 +231,13 @@ import Telemetry
         delegate.refuseLink(channel, of: "slave")
     }
 
-    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { receiver.requestReadIndex(done) }
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
+        receiver.requestReadIndex(done)
+    }
     package var stalenessMs: Int? { stalenessTracker.stalenessMs(nowMs: EventLoop.nowMs()) }
 
-    /// Returns this slave's lag, or nil if it has not caught up since it started. `told` is the lag according to the master, which can be
-    /// too low because a master has no commit times from before its promotion.
+    /// Returns this slave's lag, or nil if it has not caught up since it started. `told` is the lag according to the
+    /// master, which can be too low because a master has no commit times from before its promotion.
     package func lagMs(told: Int?) -> Int? {
         guard context.appliedPosition.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickIntervalMs) }
@@ -224,7 +255,8 @@ import Telemetry
 
     /// Whether commits wait for a quorum that this node's journal counts toward.
     package var isSynchronous: Bool {
-        link.state == .receiving && replica.commitLimit != .all && context.membership.memberSet.dataVoters.contains(context.id)
+        link.state == .receiving && replica.commitLimit != .all
+            && context.membership.memberSet.dataVoters.contains(context.id)
     }
 
     package var state: MemberState {
@@ -235,7 +267,8 @@ import Telemetry
         if let trouble = context.probe.healthProblem { return trouble.memberState }
         guard case .receiving = link.state else { return link.state.memberState }
         let behind =
-            context.appliedPosition.value < replica.highestApplicablePosition || journal.writtenPosition < (link.lastHeartbeat?.position ?? .start)
+            context.appliedPosition.value < replica.highestApplicablePosition
+            || journal.writtenPosition < (link.lastHeartbeat?.position ?? .start)
         return behind ? .catchingUp : .streaming
     }
 
@@ -243,20 +276,31 @@ import Telemetry
         let all = link.lastHeartbeat?.nodes ?? []
         let told = all.first { $0.id == context.id }
         let own = NodeStatus(
-            id: context.id, role: .slave, address: context.advertisedAddress, state: state, received: journal.durablePosition,
+            id: context.id,
+            role: .slave,
+            address: context.advertisedAddress,
+            state: state,
+            received: journal.durablePosition,
             applied: context.appliedPosition.value,
-            lagMs: told?.lagMs, lastSeenMs: 0)
+            lagMs: told?.lagMs,
+            lastSeenMs: 0
+        )
         return all.heard(
-            msAgo: link.lastHeartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.hasHeartbeatOnLink, own: own)
+            msAgo: link.lastHeartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs,
+            isMasterHeard: link.hasHeartbeatOnLink,
+            own: own
+        )
     }
 
     package var statusFields: [StatusField] {
         var fields = [
             StatusField("received", journal.durablePosition), StatusField("committed", committed),
             StatusField("applied", context.appliedPosition.value),
-            StatusField("link", linkDescription), StatusField("link.received_bytes", link.receivedBytes), StatusField("applier", applierDescription),
+            StatusField("link", linkDescription), StatusField("link.received_bytes", link.receivedBytes),
+            StatusField("applier", applierDescription),
             StatusField("binlog.complete", replica.hasPartialBinlog ? "no" : "yes"),
-            StatusField("journal.files", journal.index.segments.count), StatusField("journal.bytes", journal.index.totalBytes),
+            StatusField("journal.files", journal.index.segments.count),
+            StatusField("journal.bytes", journal.index.totalBytes),
         ]
         fields += logLossMonitor.statusFields + snapshot.statusFields + rebuilder.statusFields
         if let heartbeat = link.lastHeartbeat {
@@ -298,30 +342,48 @@ import Telemetry
         guard let lost = logLossMonitor.healthMessage else {
             return replicationProblem.map { .problem($0) } ?? .healthy("this slave has what its master has.")
         }
-        if case .receiving = link.state, snapshot.progressDescription == nil, replica.applyFailure == nil { return .problem(lost) }
+        if case .receiving = link.state, snapshot.progressDescription == nil, replica.applyFailure == nil {
+            return .problem(lost)
+        }
         return .problem([lost, replicationProblem].compactMap { $0 }.joined(separator: " "))
     }
 
     private var replicationProblem: String? {
         if let trouble = replica.applyFailure {
-            return "This slave's database does not apply what it receives: \(trouble.description). \(rebuilder.remedyMessage(trouble))"
+            return
+                """
+                This slave's database does not apply what it receives: \(trouble.description). \
+                \(rebuilder.remedyMessage(trouble))
+                """
         }
-        if let explanation = snapshot.progressDescription { return "This slave takes a snapshot of the cluster's data: \(explanation)." }
+        if let explanation = snapshot.progressDescription {
+            return "This slave takes a snapshot of the cluster's data: \(explanation)."
+        }
         if replica.isAwaitingInDoubtOutcome {
-            return "This node was master; it starts its database once it has learned the outcome of its last writes from the cluster."
+            return
+                """
+                This node was master; it starts its database once it has learned the outcome of its last writes from \
+                the cluster.
+                """
         }
         guard isDatabaseUp else {
-            return rebuilder.databaseFailureMessage.map { "This slave's \($0)." } ?? "This slave's database is down; the node starts it again."
+            return rebuilder.databaseFailureMessage.map { "This slave's \($0)." }
+                ?? "This slave's database is down; the node starts it again."
         }
         switch link.state {
         case .receiving:
             let silentMs = EventLoop.nowMs() - link.lastHeartbeatMs
             if link.hasHeartbeatOnLink, silentMs > context.settings.failover.electionTimeoutMs {
-                return "This slave has heard nothing of its master at \(masterDescription) for \(silentMs) ms; it serves what it has."
+                return
+                    """
+                    This slave has heard nothing of its master at \(masterDescription) for \(silentMs) ms; it serves \
+                    what it has.
+                    """
             }
             let behind = context.appliedPosition.value < (link.lastHeartbeat?.position ?? .start)
             return behind ? lagMessage : nil
-        case .connecting, .away: return "This slave \(link.unreachableDescription); it serves what it has and tries again."
+        case .connecting, .away:
+            return "This slave \(link.unreachableDescription); it serves what it has and tries again."
         case .gone(let why):
             return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."
                 + (snapshot.failureReason.map { " There is none: \($0)." } ?? "")
@@ -331,7 +393,9 @@ import Telemetry
     }
 
     private var lagMessage: String {
-        let stillMs = lastApplyProgress.position == context.appliedPosition.value ? EventLoop.nowMs() - lastApplyProgress.sinceMs : 0
+        let stillMs =
+            lastApplyProgress.position == context.appliedPosition.value
+            ? EventLoop.nowMs() - lastApplyProgress.sinceMs : 0
         guard stillMs >= Self.stallThresholdMs else { return "This slave follows its master and is catching up." }
         let why =
             replica.isBeingCopied

@@ -8,7 +8,8 @@ import NodeLogging
 import SystemIO
 import Telemetry
 
-/// Creates a slave's temporary indexes, and drops each as soon as no reader holds its table. The slave applies the log meanwhile.
+/// Creates a slave's temporary indexes, and drops each as soon as no reader holds its table. The slave applies the log
+/// meanwhile.
 @LoopActor final class TemporaryIndexes {
     typealias Table = (name: TableMap.Name, keys: TableKeys)
 
@@ -76,7 +77,12 @@ import Telemetry
         create(tables[...], earlier: earlier, done)
     }
 
-    private func create(_ tables: ArraySlice<Table>, earlier: [TableMap.Name], isBlocked: Bool = false, _ done: @escaping @LoopActor (Bool) -> Void) {
+    private func create(
+        _ tables: ArraySlice<Table>,
+        earlier: [TableMap.Name],
+        isBlocked: Bool = false,
+        _ done: @escaping @LoopActor (Bool) -> Void
+    ) {
         guard let (name, keys) = tables.first else { return done(isBlocked) }
         let table = "\(name.database).\(name.table)"
         let beganMs = EventLoop.nowMs()
@@ -87,10 +93,15 @@ import Telemetry
             case .success:
                 context.counters.temporaryIndexCount += 1
                 context.log.notice(
-                    "a table without a key has an index for one bulk change", ["table": table, "took_ms": "\(EventLoop.nowMs() - beganMs)"])
+                    "a table without a key has an index for one bulk change",
+                    ["table": table, "took_ms": "\(EventLoop.nowMs() - beganMs)"]
+                )
             case .failure(let error):
                 guard !earlier.contains(name) else { break }
-                context.log.warning("a bulk change is applied without an index, which may take long", ["table": table, "error": "\(error)"])
+                context.log.warning(
+                    "a bulk change is applied without an index, which may take long",
+                    ["table": table, "error": "\(error)"]
+                )
                 if error.number == Self.lockTimeoutErrorNumber { isBlocked = true }
                 if !error.lostConnection { names.removeAll { $0 == name } }
             }
@@ -98,8 +109,8 @@ import Telemetry
         }
     }
 
-    /// Calls `done` with true once no index exists, or with false if the database goes down. The readers that prevent a drop
-    /// are ended as those that block the log are.
+    /// Calls `done` with true once no index exists, or with false if the database goes down. The readers that prevent a
+    /// drop are ended as those that block the log are.
     func dropUrgently(_ done: @escaping @LoopActor (Bool) -> Void) {
         guard mayExist else { return done(true) }
         onAllDropped = done
@@ -124,7 +135,8 @@ import Telemetry
     private func drop(_ rest: ArraySlice<TableMap.Name>, waitSeconds: Int, _ done: @escaping @LoopActor () -> Void) {
         guard let name = rest.first else { return done() }
         let isUrgent = onAllDropped != nil
-        admin.drop(on: name, waitSeconds: isUrgent ? TemporaryIndexAdmin.urgentWaitSeconds : waitSeconds) { [self, generation] result in
+        admin.drop(on: name, waitSeconds: isUrgent ? TemporaryIndexAdmin.urgentWaitSeconds : waitSeconds) {
+            [self, generation] result in
             guard self.generation == generation else { return }
             if case .failure(let error) = result, !error.isAccessDenied {
                 if error.number != Self.lockTimeoutErrorNumber {

@@ -9,7 +9,8 @@ import NodeLogging
 package import Replication
 import SystemIO
 
-/// The role of a node that only votes: it responds to the leader's heartbeats and stores the in-sync set. It holds no data.
+/// The role of a node that only votes: it responds to the leader's heartbeats and stores the in-sync set. It holds no
+/// data.
 @LoopActor package final class WitnessRole: FollowingRole, Follower {
     private static let tickIntervalMs = 500
 
@@ -61,50 +62,77 @@ import SystemIO
             delegate.caughtUpWithLeader()
             context.log.notice("following the master as a witness", ["master": masterDescription])
             link.reportProgress()
-        case .heartbeatReceived, .committed, .readAnswer, .binlogMissing, .format, .append, .dropOpenGroup: break  // a witness holds no log
+        // a witness holds no log
+        case .heartbeatReceived, .committed, .readAnswer, .binlogMissing, .format, .append, .dropOpenGroup: break
         case .send, .joined, .storeMemberList, .close: break  // handled by the link
         }
     }
 
     // MARK: Voting
 
-    /// The stored in-sync set. A witness votes only for these nodes, because it knows nothing else about any node's log.
+    /// The stored in-sync set. A witness votes only for these nodes, because it knows nothing else about any node's
+    /// log.
     package var inSyncNodes: [NodeID] { context.directory.state.inSyncRecord?.members ?? [] }
 
-    /// Stores the leader's in-sync record if it is newer than the stored one. Returns the record now on disk, or nil if storing failed.
+    /// Stores the leader's in-sync record if it is newer than the stored one. Returns the record now on disk, or nil if
+    /// storing failed.
     package func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
-        guard record.isNewer(than: context.directory.state.inSyncRecord) else { return context.directory.state.inSyncRecord }
+        guard record.isNewer(than: context.directory.state.inSyncRecord) else {
+            return context.directory.state.inSyncRecord
+        }
         do throws(SystemError) { try context.directory.store(record) } catch {
-            context.log.error("the in-sync set could not be stored, so the master gets no response", ["error": "\(error)"])
+            context.log.error(
+                "the in-sync set could not be stored, so the master gets no response",
+                ["error": "\(error)"]
+            )
             return nil
         }
         context.log.notice("stored the master's in-sync set", ["nodes": inSyncDescription, "epoch": "\(record.epoch)"])
         return record
     }
 
-    private var inSyncDescription: String { inSyncNodes.isEmpty ? "-" : inSyncNodes.map { "\($0)" }.joined(separator: ",") }
+    private var inSyncDescription: String {
+        inSyncNodes.isEmpty ? "-" : inSyncNodes.map { "\($0)" }.joined(separator: ",")
+    }
 
     // MARK: Status
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: .start, applied: .start, state: context.probe.isDiskStalled ? .diskStalled : .voting, heartbeat: link.lastHeartbeatNumber,
-            members: "\(context.membership.memberSet.stamp)")
+            received: .start,
+            applied: .start,
+            state: context.probe.isDiskStalled ? .diskStalled : .voting,
+            heartbeat: link.lastHeartbeatNumber,
+            members: "\(context.membership.memberSet.stamp)"
+        )
     }
 
     private var state: MemberState { link.state == .receiving ? .voting : link.state.memberState }
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .witness, address: context.advertisedAddress, state: state, received: .start, applied: .start, lagMs: nil,
-            lastSeenMs: 0)
+            id: context.id,
+            role: .witness,
+            address: context.advertisedAddress,
+            state: state,
+            received: .start,
+            applied: .start,
+            lagMs: nil,
+            lastSeenMs: 0
+        )
         let heartbeat = link.lastHeartbeat
         return (heartbeat?.nodes ?? []).heard(
-            msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.hasHeartbeatOnLink, own: own)
+            msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs,
+            isMasterHeard: link.hasHeartbeatOnLink,
+            own: own
+        )
     }
 
     package var statusFields: [StatusField] {
-        let heard = link.lastHeartbeat.map { _ in [StatusField("master.last_heard_ms", EventLoop.nowMs() - link.lastHeartbeatMs)] } ?? []
+        let heard =
+            link.lastHeartbeat.map { _ in
+                [StatusField("master.last_heard_ms", EventLoop.nowMs() - link.lastHeartbeatMs)]
+            } ?? []
         return [StatusField("in_sync", inSyncDescription), StatusField("link", linkDescription)] + heard
     }
 
@@ -114,15 +142,19 @@ import SystemIO
         switch link.state {
         case .connecting: "connecting to \(masterDescription)"
         case .receiving: "attending \(masterDescription)"
-        case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why): "\(link.state.memberState): \(why)"
+        case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why):
+            "\(link.state.memberState): \(why)"
         }
     }
 
     package var health: Health {
         switch link.state {
-        case .receiving: .healthy("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
-        case .connecting, .away: .problem("This witness \(link.unreachableDescription); it tries again, and votes meanwhile.")
-        case .refused(let why), .gone(let why), .journalFailed(let why): .problem("This witness was refused by its master: \(why)")
+        case .receiving:
+            .healthy("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
+        case .connecting, .away:
+            .problem("This witness \(link.unreachableDescription); it tries again, and votes meanwhile.")
+        case .refused(let why), .gone(let why), .journalFailed(let why):
+            .problem("This witness was refused by its master: \(why)")
         }
     }
 

@@ -7,7 +7,8 @@ import MariaDBServer
 import NodeCore
 import NodeLogging
 
-/// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
+/// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be
+/// replaced.
 @LoopActor final class LogicalRestore {
     private static let backoff: Backoff = Backoff(initialMs: 1000, maxMs: 60_000)
     private static let listedDatabasesMax = 5
@@ -22,11 +23,14 @@ import NodeLogging
 
     package init(_ context: NodeContext) { self.context = context }
 
-    private func externalFiles() throws(MariaDBServerError) -> ExternalFiles { try ExternalFiles(directory: context.directory.path) }
+    private func externalFiles() throws(MariaDBServerError) -> ExternalFiles {
+        try ExternalFiles(directory: context.directory.path)
+    }
 
     // MARK: Origin of the contents
 
-    /// Determines whether the external server's databases came from this cluster. Call after connecting, if no load is pending.
+    /// Determines whether the external server's databases came from this cluster. Call after connecting, if no load is
+    /// pending.
     func determineOrigin(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
             let files = try externalFiles()
@@ -47,7 +51,8 @@ import NodeLogging
         }
     }
 
-    /// Records that the server's databases did not come from the cluster if the server has neither replicated nor logged a transaction.
+    /// Records that the server's databases did not come from the cluster if the server has neither replicated nor
+    /// logged a transaction.
     private func markForeignIfNoGTIDs(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
         context.database.readPositions { result in
             do {
@@ -60,14 +65,17 @@ import NodeLogging
         }
     }
 
-    /// Records that the server's databases came from the cluster, unless another origin is stored. Call once replication is running.
+    /// Records that the server's databases came from the cluster, unless another origin is stored. Call once
+    /// replication is running.
     package func markContentsAsClusterData() {
         guard !isOriginRecorded, context.appliedPosition.value > .start else { return }
         isOriginRecorded = true
         do {
             let files = try externalFiles()
             if try files.readOrigin() == nil { try files.storeOrigin(.cluster) }
-        } catch { context.log.warning("the origin of the external databases could not be stored", ["error": "\(error)"]) }
+        } catch {
+            context.log.warning("the origin of the external databases could not be stored", ["error": "\(error)"])
+        }
     }
 
     /// Calls `done` with the reason the server's contents must not be replaced, or with nil if they may be.
@@ -78,12 +86,15 @@ import NodeLogging
                 let names = try result.get()
                 guard !names.isEmpty, try self.externalFiles().readOrigin() != .cluster else { return done(nil) }
                 let some =
-                    names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ") + (names.count > Self.listedDatabasesMax ? ", …" : "")
+                    names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ")
+                    + (names.count > Self.listedDatabasesMax ? ", …" : "")
                 done(
                     """
-                    the external database holds databases that are not known to be this cluster's (\(some)), and a snapshot would replace them: \
-                    move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, "Loading a slave by hand")
-                    """)
+                    the external database holds databases that are not known to be this cluster's (\(some)), and a \
+                    snapshot would replace them: move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, \
+                    "Loading a slave by hand")
+                    """
+                )
             } catch {
                 done("the external server's databases can't be listed: \(error)")
             }
@@ -92,11 +103,14 @@ import NodeLogging
 
     // MARK: Loading
 
-    package func pendingSnapshotPosition() throws(MariaDBServerError) -> Position? { try externalFiles().pendingLoadPosition() }
+    package func pendingSnapshotPosition() throws(MariaDBServerError) -> Position? {
+        try externalFiles().pendingLoadPosition()
+    }
     func markLoadPending(_ position: Position) throws(MariaDBServerError) { try externalFiles().beginLoad(position) }
     package func markLoadComplete() throws(MariaDBServerError) { try externalFiles().completeLoad() }
 
-    /// Replaces the server's databases with the snapshot's, starting from scratch. `done` receives an error message or nil.
+    /// Replaces the server's databases with the snapshot's, starting from scratch. `done` receives an error message or
+    /// nil.
     package func load(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
         cancelLoad()
         let number = loadGeneration
@@ -114,7 +128,8 @@ import NodeLogging
 
     private func startLoad(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
         guard loadGeneration == number, let target = context.adminTarget else { return done("the database is down") }
-        let load = SnapshotLoad(directory: context.directory.path, programs: context.programs, ServerLogin(target)) { [weak self] problem in
+        let load = SnapshotLoad(directory: context.directory.path, programs: context.programs, ServerLogin(target)) {
+            [weak self] problem in
             LoopActor.post {
                 guard let self, self.loadGeneration == number else { return }
                 self.currentLoad = nil

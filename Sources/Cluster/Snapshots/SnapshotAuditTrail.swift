@@ -16,7 +16,8 @@ import Telemetry
     /// The node that provided the completed snapshot.
     var donor: NodeID?
     var hasFailedAttempt = false
-    /// The reason the last snapshot was abandoned. The same reason can recur every minute, so it is written to the audit log only once.
+    /// The reason the last snapshot was abandoned. The same reason can recur every minute, so it is written to the
+    /// audit log only once.
     var lastAbandonReason: String?
     var lastAbandonedMs = 0
 
@@ -35,7 +36,9 @@ import Telemetry
         context.log.error(event, ["why": why])
         // The lines after the first are a tool's output and go only to the regular log.
         let cause = String(why.prefix { $0 != "\n" }.prefix(Self.causeLengthMax))
-        if lastAbandonReason != cause { AuditLog.shared.addEvent(event, [("why", cause), ("took_ms", elapsedMs.map { "\($0)" } ?? "-")]) }
+        if lastAbandonReason != cause {
+            AuditLog.shared.addEvent(event, [("why", cause), ("took_ms", elapsedMs.map { "\($0)" } ?? "-")])
+        }
         lastAbandonReason = cause
         lastAbandonedMs = EventLoop.nowMs()
     }
@@ -43,7 +46,9 @@ import Telemetry
     private var elapsedMs: Int? { startTimeAndReason.map { EventLoop.nowMs() - $0.atMs } }
 
     mutating func recordFailedAttempt(_ why: String, retryMs: Int) {
-        if !hasFailedAttempt { AuditLog.shared.addEvent("the snapshot broke off; it is tried until it is whole, and the log tells why", []) }
+        if !hasFailedAttempt {
+            AuditLog.shared.addEvent("the snapshot broke off; it is tried until it is whole, and the log tells why", [])
+        }
         hasFailedAttempt = true
         context.counters.failedSnapshotCount += 1
         context.log.warning("the snapshot broke off; retrying", ["why": why, "retry_ms": "\(retryMs)"])
@@ -54,9 +59,10 @@ import Telemetry
         context.log.logAndAudit(
             "the snapshot is in use",
             [
-                "position": "\(position)", "took_ms": elapsedMs.map { "\($0)" } ?? "-", "why": startTimeAndReason?.why ?? "-",
-                "from_node": donor.map { "\($0)" } ?? "-",
-            ])
+                "position": "\(position)", "took_ms": elapsedMs.map { "\($0)" } ?? "-",
+                "why": startTimeAndReason?.why ?? "-", "from_node": donor.map { "\($0)" } ?? "-",
+            ]
+        )
         startTimeAndReason = nil
         lastAbandonReason = nil
     }

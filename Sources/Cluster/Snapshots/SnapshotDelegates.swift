@@ -42,11 +42,16 @@ package import ReplicationLog
     var hasRebuildTurn: Bool { get }
     func suspendLink()
     func resumeLink()
-    /// Stops the private database, runs `work` on its files, and restarts it. `done` receives the error from `work`, if any.
-    func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void)
+    /// Stops the private database, runs `work` on its files, and restarts it. `done` receives the error from `work`, if
+    /// any.
+    func replaceDatabase(
+        _ work: @escaping @Sendable () throws -> Void,
+        done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
+    )
     /// Disconnects from an external database and reconnects.
     func reconnectDatabase(_ why: String)
-    /// Called when a snapshot has replaced a diverged database. The journal may still contradict it and is checked next.
+    /// Called when a snapshot has replaced a diverged database. The journal may still contradict it and is checked
+    /// next.
     func divergedDatabaseReplaced()
     /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced()

@@ -9,9 +9,11 @@ import NodeLogging
 import PeerTransport
 package import Replication
 
-/// One attempt to fetch a snapshot from one donor: connects and streams the data into the restore until it completes or fails.
+/// One attempt to fetch a snapshot from one donor: connects and streams the data into the restore until it completes or
+/// fails.
 @LoopActor package final class SnapshotFetch {
-    package typealias ReceiverFactory = (_ onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) -> any SnapshotReceiver
+    package typealias ReceiverFactory = (_ onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) ->
+        any SnapshotReceiver
 
     package enum Phase: Equatable {
         case connecting
@@ -32,14 +34,16 @@ package import Replication
     private static let connectTimeoutMs = 3000
     /// The limit on bytes queued for the disk before reading from the link pauses.
     private static let pendingBytesMax: UInt64 = 4 << 20
-    /// A base backup outlasts the retries of its store, unless its donor is the master, whose commits could wait for it.
+    /// A base backup outlasts the retries of its store, unless its donor is the master, whose commits could wait for
+    /// it.
     private static let storeStallMsMax: Int = 400_000
     private static let progressLogIntervalMs = 10_000
 
     private let context: NodeContext
     private let donor: NodeStatus
     private let address: NodeAddress
-    /// The kind of snapshot to request. It is logical if either database is external, because a node cannot copy an external server's files.
+    /// The kind of snapshot to request. It is logical if either database is external, because a node cannot copy an
+    /// external server's files.
     private var kind: SnapshotKind
     /// The lowest usable snapshot position, given what this node already holds.
     private let lowestUsablePosition: Position
@@ -58,7 +62,11 @@ package import Replication
 
     /// Starts immediately. `over` is called once, unless `stop()` is called first.
     package init(
-        _ context: NodeContext, from donor: NodeStatus, at address: NodeAddress, floor: Position, receiver: ReceiverFactory? = nil,
+        _ context: NodeContext,
+        from donor: NodeStatus,
+        at address: NodeAddress,
+        floor: Position,
+        receiver: ReceiverFactory? = nil,
         over: @escaping @LoopActor (Outcome) -> Void
     ) {
         self.context = context
@@ -73,7 +81,9 @@ package import Replication
 
     private func dial() {
         do throws(Digests.RandomSourceError) {
-            channel = try PeerChannel(context, donor.id, at: address, connectMs: Self.connectTimeoutMs) { [weak self] in self?.handleEvent($0) }
+            channel = try PeerChannel(context, donor.id, at: address, connectMs: Self.connectTimeoutMs) { [weak self] in
+                self?.handleEvent($0)
+            }
         } catch {
             // Fail asynchronously, because the caller of `init` does not hold this object yet.
             context.loop.after(milliseconds: 0) { [weak self] in self?.fail("\(error)") }
@@ -98,11 +108,18 @@ package import Replication
         switch event {
         case .ready: channel?.requestSnapshot(kind)
         case .snapshot(let step): handleSnapshotStep(step)
-        // The master is the last donor tried, so fall back to a logical snapshot. That is the last resort because it omits user accounts.
-        case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical && donor.role == .master && makeReceiver == nil:
+        // The master is the last donor tried, so fall back to a logical snapshot. That is the last resort because it
+        // omits user accounts.
+        case .ended(let refusal)
+        where refusal.reason == .noSnapshot && kind == .physical && donor.role == .master && makeReceiver == nil:
             kind = .logical
             dial()
-        case .ended(let refusal): if refusal.reason == .noSnapshot { finish(.refused(refusal.explanation)) } else { fail(refusal.explanation) }
+        case .ended(let refusal):
+            if refusal.reason == .noSnapshot {
+                finish(.refused(refusal.explanation))
+            } else {
+                fail(refusal.explanation)
+            }
         case .answered: fail("it sent an unexpected response")
         }
     }
@@ -123,7 +140,8 @@ package import Replication
             guard done.position.sequence >= lowestUsablePosition.sequence else {
                 return fail("its copy is at \(done.position), and this node holds \(lowestUsablePosition) already")
             }
-            // A slave notices such a write only at its next check. It can apply nothing behind it, so its copy ends with the write.
+            // A slave notices such a write only at its next check. It can apply nothing behind it, so its copy ends
+            // with the write.
             guard donor.role == .master || done.position.gtid?.serverID ?? 0 < WriterID.firstNonMasterServerID else {
                 return fail("its copy ends with \(done.position), which somebody wrote past its node")
             }
@@ -139,12 +157,21 @@ package import Replication
         phase = .receiving
         context.log.notice("receiving a snapshot", ["from": donorName])
         let directory = context.directory.path
-        let heard: @Sendable (SnapshotRestore.Event) -> Void = { [weak self] event in LoopActor.post { self?.handleEvent(event) } }
+        let heard: @Sendable (SnapshotRestore.Event) -> Void = { [weak self] event in
+            LoopActor.post { self?.handleEvent(event) }
+        }
         let restore: any SnapshotReceiver =
             switch kind {
             case .physical:
-                makeReceiver?(heard) ?? SnapshotRestore(directory: directory, programs: context.programs, digest: StreamHash(), onEvent: heard)
-            case .logical: SnapshotSpool(directory: directory, programs: context.programs, digest: StreamHash(), onEvent: heard)
+                makeReceiver?(heard)
+                    ?? SnapshotRestore(
+                        directory: directory,
+                        programs: context.programs,
+                        digest: StreamHash(),
+                        onEvent: heard
+                    )
+            case .logical:
+                SnapshotSpool(directory: directory, programs: context.programs, digest: StreamHash(), onEvent: heard)
             }
         self.restore = restore
         restore.start()
@@ -175,11 +202,14 @@ package import Replication
         let now = EventLoop.nowMs()
         let limit = context.settings.replication.peerTimeoutMs
         if let channel, channel.isPaused {
-            // Nothing is read while paused, so neither the donor's silence nor its abort can be detected. Check the restore's progress instead.
+            // Nothing is read while paused, so neither the donor's silence nor its abort can be detected. Check the
+            // restore's progress instead.
             lastPausedMs = now
             // Wait twice the timeout, so that a live donor aborts first and reports the reason.
             let stallMsMax: Int = makeReceiver != nil && donor.role == .slave ? Self.storeStallMsMax : 2 * limit
-            guard now - lastRestoreProgressMs <= stallMsMax else { return fail("the restore made no progress for \(now - lastRestoreProgressMs) ms") }
+            guard now - lastRestoreProgressMs <= stallMsMax else {
+                return fail("the restore made no progress for \(now - lastRestoreProgressMs) ms")
+            }
         } else if let channel, channel.isConnected {
             let silentMs = now - max(channel.lastHeardMs, lastPausedMs)
             guard silentMs <= limit else { return fail("nothing was heard for \(silentMs) ms") }
@@ -213,5 +243,7 @@ package import Replication
 
 extension NodeStatus {
     /// A phrase naming this node as a snapshot donor.
-    var donorDescription: String { role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)" }
+    var donorDescription: String {
+        role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)"
+    }
 }

@@ -47,7 +47,12 @@ extension StreamHash: StreamDigest {}
 
     /// `over` is called on completion or failure, unless `close()` is called first.
     package init(
-        _ context: NodeContext, _ server: SnapshotServer, _ channel: Channel, _ kind: SnapshotKind, joiner: String, joinerID: NodeID?,
+        _ context: NodeContext,
+        _ server: SnapshotServer,
+        _ channel: Channel,
+        _ kind: SnapshotKind,
+        joiner: String,
+        joinerID: NodeID?,
         over: @escaping @LoopActor (Outcome) -> Void
     ) {
         self.context = context
@@ -59,9 +64,13 @@ extension StreamHash: StreamDigest {}
         self.onFinished = over
     }
 
-    var progressDescription: String { "\(sentBytes) bytes to \(joinerName)" + (expectedBytes.map { ", of about \(max($0, sentBytes)) bytes" } ?? "") }
+    var progressDescription: String {
+        "\(sentBytes) bytes to \(joinerName)" + (expectedBytes.map { ", of about \(max($0, sentBytes)) bytes" } ?? "")
+    }
 
-    func sendQueuePosition(behind count: Int) { if !channel.isOutputFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
+    func sendQueuePosition(behind count: Int) {
+        if !channel.isOutputFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) }
+    }
 
     /// Starts the copy once this sender is first in the queue.
     package func begin() {
@@ -101,12 +110,17 @@ extension StreamHash: StreamDigest {}
         }
     }
 
-    /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and would fail when
-    /// replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint afterwards.
+    /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and
+    /// would fail when replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint
+    /// afterwards.
     private func guardAgainstDDL(_ done: @escaping @LoopActor () -> Void) {
         if replica != nil {
             return context.database.replica.stopApplying { [weak self] result in
-                if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
+                if case .failure(let error) = result {
+                    self?.fail("the donor's SQL thread can't be stopped: \(error)")
+                } else {
+                    done()
+                }
             }
         }
         context.database.contents.readSchemaFingerprint { [weak self] result in
@@ -121,7 +135,9 @@ extension StreamHash: StreamDigest {}
 
     private func startSource(_ options: SnapshotSourceOptions) {
         guard !isClosed else { return }
-        let source = SnapshotSource(options, digest: StreamHash()) { [weak self] event in LoopActor.post { self?.handleSourceEvent(event) } }
+        let source = SnapshotSource(options, digest: StreamHash()) { [weak self] event in
+            LoopActor.post { self?.handleSourceEvent(event) }
+        }
         self.source = source
         lastProgressMs = EventLoop.nowMs()
         source.start()
@@ -159,9 +175,14 @@ extension StreamHash: StreamDigest {}
 
     private func finish(_ summary: SnapshotSummary) {
         context.counters.snapshotSendTimes.add(microseconds: (EventLoop.nowMs() - beganMs) * 1000)
-        context.log.notice("snapshot given", ["to": joinerName, "bytes": "\(sentBytes)", "position": "\(summary.position)"])
+        context.log.notice(
+            "snapshot given",
+            ["to": joinerName, "bytes": "\(sentBytes)", "position": "\(summary.position)"]
+        )
         close()
-        onFinished(.success(Frame.SnapshotDone(bytes: summary.bytes, digest: summary.digest, position: summary.position)))
+        onFinished(
+            .success(Frame.SnapshotDone(bytes: summary.bytes, digest: summary.digest, position: summary.position))
+        )
     }
 
     private func requestMorePieces() {
@@ -175,8 +196,8 @@ extension StreamHash: StreamDigest {}
     /// Called when the channel has room again.
     package func drained() { requestMorePieces() }
 
-    /// Aborts the transfer if the receiving node has stalled, because the last phase of a copy blocks this database's commits until that
-    /// node has read the data. Call periodically.
+    /// Aborts the transfer if the receiving node has stalled, because the last phase of a copy blocks this database's
+    /// commits until that node has read the data. Call periodically.
     package func tick() {
         guard source != nil || replica != nil else { return }
         if let replica, replica.journalBytes > context.settings.replication.journalBytesMax {
@@ -191,7 +212,8 @@ extension StreamHash: StreamDigest {}
             consumedBytes = channel.totalBytesSent
             lastProgressMs = now
         }
-        // A master fetches a base backup, and ends the transfer itself if its store stays down. No commit waits for a slave's copy.
+        // A master fetches a base backup, and ends the transfer itself if its store stays down. No commit waits for a
+        // slave's copy.
         if let joinerID, server.donor.liveMaster == joinerID { return }
         guard now - lastProgressMs > context.settings.replication.peerTimeoutMs else { return }
         fail("the joiner read nothing for \(now - lastProgressMs) ms")

@@ -9,7 +9,8 @@ package import Replication
 @LoopActor package final class SnapshotServer {
     private let context: NodeContext
     package private(set) unowned var donor: any SnapshotDonor
-    /// Whether a copy has outlasted this slave's journal. Later physical copies then run while it applies, although they are larger.
+    /// Whether a copy has outlasted this slave's journal. Later physical copies then run while it applies, although
+    /// they are larger.
     var hasJournalOverflowed: Bool = false
     private var queue = SnapshotQueue<ObjectIdentifier>()
     private var senders: [ObjectIdentifier: SnapshotSender] = [:]
@@ -24,7 +25,9 @@ package import Replication
         guard kind == .logical || context.settings.database.mode == .private else {
             return LinkRefusal(.noSnapshot, "its database is external, so its node can't copy its files")
         }
-        return donor.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) can't donate a snapshot now: \($0)") }
+        return donor.snapshotRefusal.map {
+            LinkRefusal(.snapshotFailed, "node \(context.id) can't donate a snapshot now: \($0)")
+        }
     }
 
     /// Starts, queues or refuses a snapshot request.
@@ -56,7 +59,10 @@ package import Replication
 
     package var progressDescription: String? { queue.current.flatMap { senders[$0]?.progressDescription } }
     package var statusFields: [StatusField] {
-        [StatusField("snapshot.serving", progressDescription ?? "none"), StatusField("snapshot.waiting", queue.waiting.count)]
+        [
+            StatusField("snapshot.serving", progressDescription ?? "none"),
+            StatusField("snapshot.waiting", queue.waiting.count),
+        ]
     }
 
     package func abortAllTransfers(_ why: String) {

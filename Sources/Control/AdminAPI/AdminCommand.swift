@@ -53,7 +53,8 @@ package enum AdminCommand: Equatable, Sendable {
     case redeemToken(TokenProof)
     /// `.control`, whose reply is an `AdminReply` as JSON.
     case control(AdminRequest)
-    /// A request in the form of `.config`, `.backup`, `.import` or `.rotate`, whose reply is a table. The line is kept for a relay.
+    /// A request in the form of `.config`, `.backup`, `.import` or `.rotate`, whose reply is a table. The line is kept
+    /// for a relay.
     case released(AdminRequest, line: String)
     /// Runs a command on another member.
     indirect case relayed(to: NodeID, AdminCommand)
@@ -68,17 +69,21 @@ package enum AdminCommand: Equatable, Sendable {
         case .listTokens: ".token list"
         case .control(let request): ".control " + JSON.line(request)
         case .released(_, let line): line
-        case .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown,
-            .revokeToken, .revokeGatewayKey:
+        case .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .acknowledge,
+            .reload, .restart, .shutdown, .revokeToken, .revokeGatewayKey:
             auditText.map { "." + $0 }
-        case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .createGatewayToken, .redeemToken, .relayed: nil
+        case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .createGatewayToken,
+            .redeemToken, .relayed:
+            nil
         }
     }
 
     /// The command as the audit log records it. Nil if it is not audited.
     package var auditText: String? {
         switch self {
-        case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .reach, .listTokens: nil
+        case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .reach,
+            .listTokens:
+            nil
         case .control(let request), .released(let request, _): request.auditText
         case .createToken(let seconds): "token create \(seconds)"
         case .createGatewayToken(let seconds): "token create \(seconds) gateway"
@@ -111,15 +116,23 @@ package enum AdminCommand: Equatable, Sendable {
     }
 
     /// Whether the answer can take longer than a few seconds.
-    package var mayTakeLong: Bool { if case .config(let request)? = request { request != .get } else { auditText != nil || self == .inspect } }
+    package var mayTakeLong: Bool {
+        if case .config(let request)? = request { request != .get } else { auditText != nil || self == .inspect }
+    }
 
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
     package var requiresDatabase: Bool {
         switch self {
-        case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings, .revokeGatewayKey: true
+        case .verify, .promote, .promoteAfterSiteLoss, .rebuild, .pause, .resume, .digests, .sessions, .settings,
+            .revokeGatewayKey:
+            true
         case .control(.importing), .control(.backup), .released(.importing, _), .released(.backup, _): true
-        case .status, .nodes, .events, .remove, .setVote, .switchover, .acknowledge, .reload, .restart, .shutdown, .control, .released: false
-        case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
+        case .status, .nodes, .events, .remove, .setVote, .switchover, .acknowledge, .reload, .restart, .shutdown,
+            .control, .released:
+            false
+        case .overview, .history, .inspect, .reach, .createToken, .createGatewayToken, .listTokens, .revokeToken,
+            .redeemToken, .relayed:
+            false
         }
     }
 }

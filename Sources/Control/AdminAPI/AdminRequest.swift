@@ -1,9 +1,11 @@
 package import ClusterModel
 package import Telemetry
 
-/// A request of the `ddbnode` command that has structured arguments. It travels as JSON: behind `.control`, and in a `PeerRequest`.
+/// A request of the `ddbnode` command that has structured arguments. It travels as JSON: behind `.control`, and in a
+/// `PeerRequest`.
 ///
-/// The names of cases and fields are part of the protocol. A later release may add optional fields, and cases that a `Feature` announces.
+/// The names of cases and fields are part of the protocol. A later release may add optional fields, and cases that a
+/// `Feature` announces.
 package enum AdminRequest: Equatable, Codable, Sendable {
     case features
     case config(ConfigRequest)
@@ -18,7 +20,9 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     /// The audit log gets no secrets, and nothing about a request that only reads.
     package var auditText: String? {
         switch self {
-        case .features, .upgradeState, .sessions, .activity, .importing(.status), .backup(.status), .backup(.archiveEnd): nil
+        case .features, .upgradeState, .sessions, .activity, .importing(.status), .backup(.status),
+            .backup(.archiveEnd):
+            nil
         case .config(let request): request.auditText
         case .backup(let request): "backup \(request.action.rawValue)"
         case .importing(let request): "import \(request.action.rawValue)"

@@ -38,29 +38,41 @@ package enum AdminResult: Sendable {
         case table(AdminTable)
     }
 
-    /// The result in the form that is sent to the client. Clients rely on the names of fields and columns, so they must not change.
+    /// The result in the form that is sent to the client. Clients rely on the names of fields and columns, so they must
+    /// not change.
     package var presentation: Presentation {
         switch self {
-        case .status(let fields): return .table(AdminTable(["name", "value"], fields.map { [$0.name, $0.value.description] }))
+        case .status(let fields):
+            return .table(AdminTable(["name", "value"], fields.map { [$0.name, $0.value.description] }))
         case .nodes(let nodes, let replicas):
             let columns = ["node", "role", "address", "state", "received", "applied", "lag_ms", "last_seen_ms"]
             return .table(AdminTable(columns, nodes.map(Self.tableRow) + replicas.map(Self.tableRow)))
         case .table(let table): return .table(table)
-        case .removed(let id, let address): return .fields([.number("removed", UInt64(id.rawValue)), .text("address", address.description)])
-        case .rebuildBegun(let position): return .fields([.text("rebuild", "begun"), .text("from", position.description)])
+        case .removed(let id, let address):
+            return .fields([.number("removed", UInt64(id.rawValue)), .text("address", address.description)])
+        case .rebuildBegun(let position):
+            return .fields([.text("rebuild", "begun"), .text("from", position.description)])
         case .promoted(let id, let epoch, let absent):
             var fields: [ReplyField] = [.number("master", UInt64(id.rawValue)), .number("epoch", epoch.rawValue)]
             guard let absent else { return .fields(fields) }
-            fields += [.text("without", absent.nodes.map { "\($0)" }.joined(separator: ",")), .text("keeps", absent.logEnd?.description ?? "-")]
+            fields += [
+                .text("without", absent.nodes.map { "\($0)" }.joined(separator: ",")),
+                .text("keeps", absent.logEnd?.description ?? "-"),
+            ]
             return .fields(fields + (absent.mayHaveLostWrites ? [.text("lost", "what-was-beyond")] : []))
         case .switchedOver(let id, let address, let tookMs):
-            return .fields([.number("master", UInt64(id.rawValue)), .text("address", address.description), .number("took_ms", UInt64(tookMs))])
+            return .fields([
+                .number("master", UInt64(id.rawValue)), .text("address", address.description),
+                .number("took_ms", UInt64(tookMs)),
+            ])
         case .failoverPaused(let isPaused): return .fields([.text("failover", isPaused ? "paused" : "resumed")])
         case .acknowledged(let cleared, let unanswered):
             let lists: [String] = [cleared, unanswered].map { Self.commaSeparated($0.map { "\($0)" }) }
             return .fields([.text("acknowledged", lists[0]), .text("unanswered", lists[1])])
         case .reloaded(let changed, let needRestart):
-            return .fields([.text("changed", Self.commaSeparated(changed)), .text("need_restart", Self.commaSeparated(needRestart))])
+            return .fields([
+                .text("changed", Self.commaSeparated(changed)), .text("need_restart", Self.commaSeparated(needRestart)),
+            ])
         case .presented(let presentation): return presentation
         case .control(let reply): return .table(AdminTable(["reply"], [[JSON.line(reply)]]))
         case .restartBegun: return .fields([.text("restart", "begun")])
@@ -73,11 +85,17 @@ package enum AdminResult: Sendable {
 
     private static func tableRow(_ node: NodeStatus) -> [String?] {
         let times: [String?] = [node.lagMs.map { "\($0)" }, node.lastSeenMs.map { "\($0)" }]
-        return ["\(node.id)", node.role.rawValue, node.address, "\(node.state)", "\(node.receivedPosition)", "\(node.appliedPosition)"] + times
+        return [
+            "\(node.id)", node.role.rawValue, node.address, "\(node.state)", "\(node.receivedPosition)",
+            "\(node.appliedPosition)",
+        ] + times
     }
 
     private static func tableRow(_ replica: StockReplica) -> [String?] {
-        ["\(replica.serverID)", "replica", replica.address, "\(MemberState.streaming)", "\(replica.lastSentPosition)", nil, nil, "0"]
+        [
+            "\(replica.serverID)", "replica", replica.address, "\(MemberState.streaming)",
+            "\(replica.lastSentPosition)", nil, nil, "0",
+        ]
     }
 }
 

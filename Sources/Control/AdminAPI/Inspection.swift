@@ -1,4 +1,5 @@
-/// The result of `.inspect`: facts about one node, as rows of name and value. A fact that the node could not determine is left out.
+/// The result of `.inspect`: facts about one node, as rows of name and value. A fact that the node could not determine
+/// is left out.
 package struct Inspection: Equatable, Sendable {
     package enum Number: String, Sendable, CaseIterable {
         case unixTimeMs = "time_ms"
@@ -34,7 +35,8 @@ package struct Inspection: Equatable, Sendable {
         case unreachable
         /// The address that this node has tried for each of those members. Release 0.3.0 reports none.
         case unreachableAddress = "unreachable_address"
-        /// The features of this node that a master may need, such as a port, a certificate or a plugin. The value is the kind.
+        /// The features of this node that a master may need, such as a port, a certificate or a plugin. The value is
+        /// the kind.
         case feature
         /// The work that this node cannot do now, each with the reason.
         case obstacle
@@ -54,7 +56,9 @@ package struct Inspection: Equatable, Sendable {
 
     package init(rows: [[String?]]) { for row in rows where row.count == 2 { facts[row[0] ?? ""] = row[1] } }
 
-    package var table: AdminTable { AdminTable(["name", "value"], facts.sorted { $0.key < $1.key }.map { [$0.key, $0.value] }) }
+    package var table: AdminTable {
+        AdminTable(["name", "value"], facts.sorted { $0.key < $1.key }.map { [$0.key, $0.value] })
+    }
 
     package subscript(number: Number) -> Int? {
         get { facts[number.rawValue].flatMap { Int($0) } }
@@ -77,6 +81,7 @@ package struct Inspection: Equatable, Sendable {
     /// Returns a server variable's value, or a placeholder if a variable of that name can hold a secret or SQL.
     package static func redacted(_ value: String, ofVariable name: String) -> String {
         let words = name.split { $0 == "_" || $0 == "-" || $0 == "." }
-        return words.contains { ["password", "secret", "token", "auth", "filekey", "init", "url"].contains($0) } ? "(hidden)" : value
+        return words.contains { ["password", "secret", "token", "auth", "filekey", "init", "url"].contains($0) }
+            ? "(hidden)" : value
     }
 }

@@ -29,7 +29,9 @@ package struct StatusField: Equatable, Sendable {
     }
     package init(_ name: String, _ text: String) { self.init(name, value: .text(text)) }
     package init(_ name: String, _ position: Position) { self.init(name, value: .position(position)) }
-    package init(_ name: String, _ number: some BinaryInteger) { self.init(name, value: .number(Int(clamping: number))) }
+    package init(_ name: String, _ number: some BinaryInteger) {
+        self.init(name, value: .number(Int(clamping: number)))
+    }
 }
 
 /// The health of a node or its cluster, with a message for the operator.

@@ -22,12 +22,15 @@ package final class ClusterClient {
 
     package init(_ access: NodeAccess) { self.access = access }
 
-    @discardableResult package func request(_ line: String, timeoutMs: Int = CommandConnection.defaultTimeoutMs) throws(CommandFailure)
+    @discardableResult package func request(_ line: String, timeoutMs: Int = CommandConnection.defaultTimeoutMs)
+        throws(CommandFailure)
         -> CommandConnection.Reply
     {
         do throws(CommandConnection.Failure) {
             // The node may have closed an idle connection. A command is never sent twice, so the check comes first.
-            if (try? connection?.request(".ping")) == nil { (connection, features) = (try CommandConnection.open(access), nil) }
+            if (try? connection?.request(".ping")) == nil {
+                (connection, features) = (try CommandConnection.open(access), nil)
+            }
             guard let connection else { throw .unreachable("there is no connection") }
             return try connection.request(line, timeoutMs: timeoutMs)
         } catch {
@@ -41,20 +44,34 @@ package final class ClusterClient {
     private func failure(_ error: CommandConnection.Failure) -> CommandFailure {
         switch error {
         case .unreachable(let reason):
-            let advice = reason == "permission denied" ? "run the command as root or as the node's user" : "start that node, or name another"
+            let advice =
+                reason == "permission denied"
+                ? "run the command as root or as the node's user" : "start that node, or name another"
             return CommandFailure("cannot reach the node at \(access.endpoint): \(reason); \(advice)", .unavailable)
         case .refused(.authRequired, _):
             return CommandFailure(
-                "\(access.endpoint) requires a login: give --user and --password-file, or --secret-file, or name the data directory on its machine",
-                .usage)
+                """
+                \(access.endpoint) requires a login: give --user and --password-file, or --secret-file, or name the \
+                data directory on its machine
+                """,
+                .usage
+            )
         case .refused(.unknownCommand, _):
-            return CommandFailure("\(access.endpoint) runs an older release; restart it on this one: ddbnode console \(access.endpoint) -e .restart")
-        case .refused(.auth, let message): return CommandFailure("\(access.endpoint) rejected the login: \(message)", .usage)
+            return CommandFailure(
+                """
+                \(access.endpoint) runs an older release; restart it on this one: ddbnode console \(access.endpoint) \
+                -e .restart
+                """
+            )
+        case .refused(.auth, let message):
+            return CommandFailure("\(access.endpoint) rejected the login: \(message)", .usage)
         case .refused(_, let message): return CommandFailure(message)
         }
     }
 
-    @discardableResult package func run(_ command: AdminCommand, on node: Int) throws(CommandFailure) -> CommandConnection.Reply {
+    @discardableResult package func run(_ command: AdminCommand, on node: Int) throws(CommandFailure)
+        -> CommandConnection.Reply
+    {
         try request(".on \(node) \(command.relayableLine ?? "")", timeoutMs: Self.commandTimeoutMs)
     }
 
@@ -65,10 +82,15 @@ package final class ClusterClient {
             reply = try run(.control(request), on: node).adminReply
         } else {
             guard let line = request.releasedLine else {
-                throw CommandFailure("\(access.endpoint) runs an older release, which lacks this command; finish the upgrade first")
+                throw CommandFailure(
+                    "\(access.endpoint) runs an older release, which lacks this command; finish the upgrade first"
+                )
             }
             let found: CommandConnection.Reply = try run(.released(request, line: line), on: node)
-            reply = AdminReply(releasedRows: found.rows.isEmpty ? found.fields.map { [$0, $1] } : found.rows, to: request)
+            reply = AdminReply(
+                releasedRows: found.rows.isEmpty ? found.fields.map { [$0, $1] } : found.rows,
+                to: request
+            )
         }
         guard let reply else { throw .malformedReply(of: node) }
         return reply
@@ -78,7 +100,9 @@ package final class ClusterClient {
         if let features { return features }
         var found: [Feature] = []
         do throws(CommandFailure) {
-            if case .features(let list)? = try request(AdminCommand.control(.features).relayableLine ?? "").adminReply { found = list }
+            if case .features(let list)? = try request(AdminCommand.control(.features).relayableLine ?? "").adminReply {
+                found = list
+            }
         } catch {
             guard error.refusal == .unknownCommand else { throw error }
         }
@@ -87,13 +111,20 @@ package final class ClusterClient {
     }
 
     package func overview() throws(CommandFailure) -> ClusterOverview {
-        guard let overview = ClusterOverview(rows: try request(".cluster").rows) else { throw CommandFailure("the reply to .cluster is malformed") }
+        guard let overview = ClusterOverview(rows: try request(".cluster").rows) else {
+            throw CommandFailure("the reply to .cluster is malformed")
+        }
         return overview
     }
 
     /// Polls until `obstacle` returns nil, and shows its text meanwhile. The time limit starts again whenever that text
     /// changes.
-    package func wait(for goal: String, seconds: Int, _ terminal: Terminal, obstacle: () throws(CommandFailure) -> String?) throws(CommandFailure) {
+    package func wait(
+        for goal: String,
+        seconds: Int,
+        _ terminal: Terminal,
+        obstacle: () throws(CommandFailure) -> String?
+    ) throws(CommandFailure) {
         var seen: Set<String> = []
         var changed: ContinuousClock.Instant = .now
         while let text = try obstacle() {
@@ -114,14 +145,19 @@ package final class ClusterClient {
         guard !node.isWorking else { return nil }
         guard node.state == .takingSnapshot else {
             // The text must not change while nothing improves, and a growing lag is no improvement.
-            guard node.state?.isReplicating == true, node.isServing else { return "node \(id) \(node.problem ?? "is starting")" }
+            guard node.state?.isReplicating == true, node.isServing else {
+                return "node \(id) \(node.problem ?? "is starting")"
+            }
             return "node \(id) has applied \(node.applied?.sequence ?? 0) transactions, and is catching up"
         }
         guard let bytes = (try? run(.status, on: id))?["snapshot.bytes"].flatMap({ Int($0) }), bytes > 0 else {
             return "node \(id): \(node.progress)"
         }
         guard let total = snapshotBytes, total > bytes else { return "node \(id) has received \(ByteSize.text(bytes))" }
-        return "node \(id) has received \(ByteSize.text(bytes)) of about \(ByteSize.text(total)) (\(bytes * 100 / total) %)"
+        return
+            """
+            node \(id) has received \(ByteSize.text(bytes)) of about \(ByteSize.text(total)) (\(bytes * 100 / total) %)
+            """
     }
 
     package func snapshotBytes(of donor: Int?) -> Int? {
@@ -134,5 +170,7 @@ extension CommandConnection.Reply {
 }
 
 extension CommandFailure {
-    static func malformedReply(of node: Int) -> CommandFailure { CommandFailure("the reply of node \(node) is malformed") }
+    static func malformedReply(of node: Int) -> CommandFailure {
+        CommandFailure("the reply of node \(node) is malformed")
+    }
 }

@@ -18,7 +18,9 @@ package struct Doctor {
         self.terminal = terminal
     }
 
-    package static var defaultReportPath: String { "ddbnode-report-\(WallClock.iso8601Timestamp().prefix(19).filter { $0 != ":" }).json" }
+    package static var defaultReportPath: String {
+        "ddbnode-report-\(WallClock.iso8601Timestamp().prefix(19).filter { $0 != ":" }).json"
+    }
 
     /// Returns the exit code.
     package func run(reportPath: String?) throws(CommandFailure) -> Int32 {
@@ -28,40 +30,60 @@ package struct Doctor {
         let reachable = cluster.members.filter { $0.state != nil }
         for (index, node) in reachable.enumerated() {
             terminal.progress("inspecting node \(node.id) (\(index + 1) of \(reachable.count))")
-            do throws(CommandFailure) { inspections[node.id] = Inspection(rows: try client.run(.inspect, on: node.id).rows) } catch {
+            do throws(CommandFailure) {
+                inspections[node.id] = Inspection(rows: try client.run(.inspect, on: node.id).rows)
+            } catch {
                 if node.id == cluster.reportedBy { throw error }
             }
             offsets[node.id] = inspections[node.id]?[.unixTimeMs].map { $0 - Int(WallClock.unixTimeMs()) }
         }
         let findings = Diagnosis(
-            cluster, inspections: inspections, clockOffsetsMs: offsets, sharedKeys: NodeSettings.sharedKeys.filter { !ClusterKeys.isFile($0) }
+            cluster,
+            inspections: inspections,
+            clockOffsetsMs: offsets,
+            sharedKeys: NodeSettings.sharedKeys.filter { !ClusterKeys.isFile($0) }
         ).findings
         let findingsJSON = JSON.list(findings.map(\.json))
         if let reportPath { try write(bundle(cluster, inspections, findings: findingsJSON), to: reportPath) }
-        let total = findings.isEmpty ? "No problem was found." : "\(findings.count) problem\(findings.count == 1 ? " was" : "s were") found."
-        let written = reportPath.map { ["The support bundle is in \($0). It names hosts, tables and accounts, and has no secrets or rows."] } ?? []
+        let total =
+            findings.isEmpty
+            ? "No problem was found." : "\(findings.count) problem\(findings.count == 1 ? " was" : "s were") found."
+        let written =
+            reportPath.map {
+                ["The support bundle is in \($0). It names hosts, tables and accounts, and has no secrets or rows."]
+            } ?? []
         terminal.result(
-            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + cluster.siteLosses.map(\.sentence) + [total] + written,
-            json: .object([("findings", findingsJSON), ("report", .text(reportPath)), ("sites", .list(cluster.siteLosses.map(\.json)))]))
+            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + cluster.siteLosses.map(\.sentence) + [total]
+                + written,
+            json: .object([
+                ("findings", findingsJSON), ("report", .text(reportPath)),
+                ("sites", .list(cluster.siteLosses.map(\.json))),
+            ])
+        )
         return findings.isEmpty ? 0 : 1
     }
 
     /// The bundle leaves out the database's log, which can quote rows.
     private func bundle(_ cluster: ClusterOverview, _ inspections: [Int: Inspection], findings: JSON) -> JSON {
         func object(_ rows: [[String?]]?) -> JSON {
-            rows.map { .object($0.filter { $0.count >= 2 }.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }) } ?? .text(nil)
+            rows.map { .object($0.filter { $0.count >= 2 }.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }) }
+                ?? .text(nil)
         }
         let nodes = inspections.sorted { $0.key < $1.key }.map { id, facts in
             JSON.object([
-                ("id", .number(id)), ("status", object(try? client.run(.status, on: id).rows)), ("facts", object(facts.table.rows)),
+                ("id", .number(id)), ("status", object(try? client.run(.status, on: id).rows)),
+                ("facts", object(facts.table.rows)),
             ])
         }
-        let settings = (try? client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows)?.filter { $0.count >= 2 }.map { row in
+        let settings = (try? client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows)?.filter {
+            $0.count >= 2
+        }.map { row in
             [row[0], row[1].map { Inspection.redacted($0, ofVariable: row[0] ?? "") }]
         }
         return .object([
-            ("created", .text(WallClock.iso8601Timestamp())), ("findings", findings), ("status", cluster.json), ("nodes", .list(nodes)),
-            ("settings", object(settings)), ("events", ClusterReports.eventsJSON((try? client.request(".history").rows) ?? [])),
+            ("created", .text(WallClock.iso8601Timestamp())), ("findings", findings), ("status", cluster.json),
+            ("nodes", .list(nodes)), ("settings", object(settings)),
+            ("events", ClusterReports.eventsJSON((try? client.request(".history").rows) ?? [])),
         ])
     }
 
@@ -72,7 +94,10 @@ package struct Doctor {
             defer { close(descriptor) }
             try FileIO.write(bundle.encodedBytes + [0x0A], to: descriptor)
         } catch {
-            throw CommandFailure("the support bundle can't be written to \(path): \(error.reason); choose another file with --output", .unavailable)
+            throw CommandFailure(
+                "the support bundle can't be written to \(path): \(error.reason); choose another file with --output",
+                .unavailable
+            )
         }
     }
 }

@@ -21,20 +21,32 @@ package struct OperationRunner {
         self.timeoutSeconds = timeoutSeconds
     }
 
-    package func run(isConfirmed: Bool, isDryRun: Bool, _ makeRequest: (ClusterOverview) throws(CommandFailure) -> OperationPlan.Request)
+    package func run(
+        isConfirmed: Bool,
+        isDryRun: Bool,
+        _ makeRequest: (ClusterOverview) throws(CommandFailure) -> OperationPlan.Request
+    )
         throws(CommandFailure)
     {
         let before = try client.overview()
         let request = try makeRequest(before)
         let plan = try makePlan(request, before)
         let shown = plan.steps.enumerated().map { "  \($0 + 1). \($1.sentence)" } + plan.warnings.map { "Note: \($0)" }
-        if isDryRun || plan.needsConfirmation { terminal.say(Array(StatusScreen.lines(before).dropFirst(2)) + ["", "Plan:"] + shown) }
+        if isDryRun || plan.needsConfirmation {
+            terminal.say(Array(StatusScreen.lines(before).dropFirst(2)) + ["", "Plan:"] + shown)
+        }
         guard !isDryRun else { return finish(plan, before, isDryRun: true) }
         if plan.needsConfirmation, !isConfirmed {
             try terminal.confirm()
             let now = try client.overview()
-            guard now.master?.id == before.master?.id, try makePlan(request, now).warnings.count == plan.warnings.count else {
-                throw CommandFailure("nothing was changed, because the cluster has changed since the plan was shown; run the command again")
+            guard now.master?.id == before.master?.id, try makePlan(request, now).warnings.count == plan.warnings.count
+            else {
+                throw CommandFailure(
+                    """
+                    nothing was changed, because the cluster has changed since the plan was shown; run the command \
+                    again
+                    """
+                )
             }
         }
         for (index, step) in plan.steps.enumerated() {
@@ -48,7 +60,11 @@ package struct OperationRunner {
             }
         }
         if !plan.needsConfirmation { terminal.say(plan.warnings) }
-        finish(plan, settledOverview(expectsHealth: request != .pause && before.members.allSatisfy { $0.state != nil }), isDryRun: false)
+        finish(
+            plan,
+            settledOverview(expectsHealth: request != .pause && before.members.allSatisfy { $0.state != nil }),
+            isDryRun: false
+        )
     }
 
     /// The nodes learn of each other's recovery with the next heartbeats, so the cluster reports health a moment after
@@ -62,14 +78,19 @@ package struct OperationRunner {
         return cluster
     }
 
-    private func makePlan(_ request: OperationPlan.Request, _ cluster: ClusterOverview) throws(CommandFailure) -> OperationPlan {
-        do throws(OperationPlan.Refusal) { return try OperationPlan(request, in: cluster) } catch { throw CommandFailure(error.reason) }
+    private func makePlan(_ request: OperationPlan.Request, _ cluster: ClusterOverview) throws(CommandFailure)
+        -> OperationPlan
+    {
+        do throws(OperationPlan.Refusal) { return try OperationPlan(request, in: cluster) } catch {
+            throw CommandFailure(error.reason)
+        }
     }
 
     private func finish(_ plan: OperationPlan, _ cluster: ClusterOverview?, isDryRun: Bool) {
         let json = JSON.object([
-            ("dry_run", .boolean(isDryRun)), ("steps", .list(plan.steps.map(\.json))), ("warnings", .list(plan.warnings.map { .text($0) })),
-            ("master", .number(cluster?.master?.id)), ("status", cluster?.json ?? .text(nil)),
+            ("dry_run", .boolean(isDryRun)), ("steps", .list(plan.steps.map(\.json))),
+            ("warnings", .list(plan.warnings.map { .text($0) })), ("master", .number(cluster?.master?.id)),
+            ("status", cluster?.json ?? .text(nil)),
         ])
         let master = cluster?.master.map { " Node \($0.id) is master." } ?? ""
         terminal.result([isDryRun ? "This was a dry run, so nothing was changed." : "Done.\(master)"], json: json)
@@ -86,14 +107,18 @@ package struct OperationRunner {
         let cluster = try client.overview()
         switch step {
         case .switchover(let from, let to): try switchOver(from: from, to: to)
-        case .chooseSeries(let series): try UpgradeClient(client, terminal, timeoutSeconds: timeoutSeconds).choose(series)
+        case .chooseSeries(let series):
+            try UpgradeClient(client, terminal, timeoutSeconds: timeoutSeconds).choose(series)
         case .promote(let id, let force, let isSiteLost):
             if try client.run(isSiteLost ? .promoteAfterSiteLoss : .promote(force: force), on: id)["lost"] != nil {
                 terminal.warn("acknowledged writes may have been lost")
             }
         case .setVote(let id, let votes): try setVote(of: id, to: votes, followsPromotion: followsPromotion)
         case .preferSite(let site):
-            try ConfigSession(client).apply(ConfigChange([ClusterKeys.preferredSite: site]), followsPromotion: followsPromotion)
+            try ConfigSession(client).apply(
+                ConfigChange([ClusterKeys.preferredSite: site]),
+                followsPromotion: followsPromotion
+            )
         case .remove(let id): try client.run(.remove(nodeID(id)), on: cluster.master?.id ?? cluster.reportedBy)
         case .rebuild(let id): try rebuild(id, cluster)
         case .restart(let id):
@@ -105,7 +130,9 @@ package struct OperationRunner {
         case .pause: try client.run(.pause, on: cluster.master?.id ?? cluster.reportedBy)
         case .acknowledge:
             let unanswered: String = try client.run(.acknowledge, on: cluster.reportedBy)["unanswered"] ?? "-"
-            if unanswered != "-" { terminal.warn("node \(unanswered) did not answer, and keeps its report if it has one") }
+            if unanswered != "-" {
+                terminal.warn("node \(unanswered) did not answer, and keeps its report if it has one")
+            }
         case .resume: try client.run(.resume, on: cluster.master?.id ?? cluster.reportedBy)
         }
     }
@@ -116,7 +143,8 @@ package struct OperationRunner {
         try client.run(.switchover(nodeID(to)), on: from)
         try client.wait(for: "node \(from) to follow node \(to)", seconds: timeoutSeconds, terminal) {
             let now = try? client.overview()
-            return now?.member(from)?.isMaster == true ? "node \(from) is stepping down" : client.obstacle(of: from, in: now)
+            return now?.member(from)?.isMaster == true
+                ? "node \(from) is stepping down" : client.obstacle(of: from, in: now)
         }
     }
 
@@ -136,12 +164,14 @@ package struct OperationRunner {
         }
     }
 
-    private func restartWithNewValues(_ node: ClusterOverview.Member, _ before: ClusterOverview) throws(CommandFailure) {
+    private func restartWithNewValues(_ node: ClusterOverview.Member, _ before: ClusterOverview) throws(CommandFailure)
+    {
         let withdrawal: Withdrawal = try Withdrawal(client, terminal, of: node)
         do throws(CommandFailure) { try restart(node.id, before) } catch {
             guard let report = try withdrawal.withdrawNewValues(after: error) else { throw error }
             let isBack: Bool = (try? restart(node.id, client.overview())) != nil
-            let outcome: String = isBack ? "works again after another restart" : "still does not work; see ddbnode status"
+            let outcome: String =
+                isBack ? "works again after another restart" : "still does not work; see ddbnode status"
             throw CommandFailure("\(error.message)\n\(report) Node \(node.id) \(outcome).")
         }
         try withdrawal.checkRestartedNode()
@@ -150,7 +180,9 @@ package struct OperationRunner {
     private func setVote(of id: Int, to votes: Bool, followsPromotion: Bool) throws(CommandFailure) {
         let change: ConfigChange = ConfigChange([NodeEntry.votes.key(of: id): "\(votes)"])
         let isReachable: Bool = try client.overview().member(id)?.state != nil
-        if isReachable, let setting = try client.settings(.check(change), of: id)[ClusterKeys.votes], setting.nextValue != "\(votes)" {
+        if isReachable, let setting = try client.settings(.check(change), of: id)[ClusterKeys.votes],
+            setting.nextValue != "\(votes)"
+        {
             let place: String = ConfigClient.place(setting.origin) ?? "its configuration"
             let message: String = "node \(id) has \(ClusterKeys.votes) from \(place); take it out there, and reload it"
             // The cluster works again, and the remaining steps make it safer.
@@ -184,15 +216,24 @@ package struct OperationRunner {
 
     private func rebuild(_ id: Int, _ cluster: ClusterOverview) throws(CommandFailure) {
         func outcomes(_ rows: [[String?]]) -> [[String?]] {
-            rows.filter { $0.count >= 4 && $0[1] == "\(id)" && [Self.snapshotInUseEvent, Self.noSnapshotEvent].contains($0[2]) }
+            rows.filter {
+                $0.count >= 4 && $0[1] == "\(id)" && [Self.snapshotInUseEvent, Self.noSnapshotEvent].contains($0[2])
+            }
         }
         let total = client.snapshotBytes(of: cluster.master?.id)
         let earlier = outcomes(try client.request(".history").rows)
         try client.run(.rebuild, on: id)
         var isInUse = false
-        try client.wait(for: "the rebuild of node \(id)", seconds: timeoutSeconds, terminal) { () throws(CommandFailure) in
-            if !isInUse, let outcome = outcomes((try? client.request(".history").rows) ?? []).last(where: { !earlier.contains($0) }) {
-                guard outcome[2] == Self.snapshotInUseEvent else { throw CommandFailure("node \(id): \(outcome[3] ?? "")") }
+        try client.wait(for: "the rebuild of node \(id)", seconds: timeoutSeconds, terminal) {
+            () throws(CommandFailure) in
+            if !isInUse,
+                let outcome = outcomes((try? client.request(".history").rows) ?? []).last(where: {
+                    !earlier.contains($0)
+                })
+            {
+                guard outcome[2] == Self.snapshotInUseEvent else {
+                    throw CommandFailure("node \(id): \(outcome[3] ?? "")")
+                }
                 isInUse = true
             }
             return client.obstacle(of: id, in: try? client.overview(), snapshotBytes: total)

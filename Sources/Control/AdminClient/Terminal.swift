@@ -28,7 +28,9 @@ package final class Terminal {
 
     package init(printsJSON: Bool) { self.printsJSON = printsJSON }
 
-    private static func write(_ text: String, to descriptor: Int32) { try? FileIO.write(Array(text.utf8), to: descriptor) }
+    private static func write(_ text: String, to descriptor: Int32) {
+        try? FileIO.write(Array(text.utf8), to: descriptor)
+    }
 
     package func say(_ lines: [String]) {
         endProgress()
@@ -40,8 +42,12 @@ package final class Terminal {
     /// Replaces what the terminal shows with as much of the lines as fits.
     package func fillScreen(_ lines: [String]) {
         var size: winsize = winsize()
-        if ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) != 0 || size.ws_row < 2 || size.ws_col == 0 { (size.ws_row, size.ws_col) = (24, 80) }
-        let shown: [String] = lines.prefix(Int(size.ws_row) - 1).map { printableLine($0).prefix(Int(size.ws_col) - 1) + "\u{1B}[K\n" }
+        if ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) != 0 || size.ws_row < 2 || size.ws_col == 0 {
+            (size.ws_row, size.ws_col) = (24, 80)
+        }
+        let shown: [String] = lines.prefix(Int(size.ws_row) - 1).map {
+            printableLine($0).prefix(Int(size.ws_col) - 1) + "\u{1B}[K\n"
+        }
         Self.write("\u{1B}[H" + shown.joined() + "\u{1B}[J", to: STDOUT_FILENO)
     }
 
@@ -62,27 +68,42 @@ package final class Terminal {
     package func report(_ failure: CommandFailure) {
         if printsJSON { result([], json: .object([("error", .text(failure.message))])) }
         endProgress()
-        Self.write("ddbnode: " + failure.message.split(separator: "\n").map { printableLine(String($0)) + "\n" }.joined(), to: STDERR_FILENO)
+        Self.write(
+            "ddbnode: " + failure.message.split(separator: "\n").map { printableLine(String($0)) + "\n" }.joined(),
+            to: STDERR_FILENO
+        )
     }
 
     /// Shows a line that replaces the previous one. If standard error is not a terminal, it gets at most one line in
     /// two seconds.
     package func progress(_ text: String) {
         let isTerminal = isatty(STDERR_FILENO) == 1
-        if let last = lastProgress, last.text == text || !isTerminal && last.time.duration(to: .now) < .seconds(2) { return }
+        if let last = lastProgress, last.text == text || !isTerminal && last.time.duration(to: .now) < .seconds(2) {
+            return
+        }
         lastProgress = (text, .now)
-        Self.write(isTerminal ? "\r\u{1B}[K  " + printableLine(text).prefix(76) : "  " + printableLine(text) + "\n", to: STDERR_FILENO)
+        Self.write(
+            isTerminal ? "\r\u{1B}[K  " + printableLine(text).prefix(76) : "  " + printableLine(text) + "\n",
+            to: STDERR_FILENO
+        )
     }
 
-    private func endProgress() { if lastProgress.take() != nil, isatty(STDERR_FILENO) == 1 { Self.write("\r\u{1B}[K", to: STDERR_FILENO) } }
+    private func endProgress() {
+        if lastProgress.take() != nil, isatty(STDERR_FILENO) == 1 { Self.write("\r\u{1B}[K", to: STDERR_FILENO) }
+    }
 
     /// Returns only if the operator agrees.
     package func confirm() throws(CommandFailure) {
         Self.write("Continue? [y/N] ", to: STDERR_FILENO)
         guard let answer = readLine() else {
             Self.write("\n", to: STDERR_FILENO)
-            throw CommandFailure("nothing was changed, because there was no answer; add --yes to run without the question", .usage)
+            throw CommandFailure(
+                "nothing was changed, because there was no answer; add --yes to run without the question",
+                .usage
+            )
         }
-        guard ["y", "yes"].contains(answer.lowercased().filter { !$0.isWhitespace }) else { throw CommandFailure("nothing was changed") }
+        guard ["y", "yes"].contains(answer.lowercased().filter { !$0.isWhitespace }) else {
+            throw CommandFailure("nothing was changed")
+        }
     }
 }

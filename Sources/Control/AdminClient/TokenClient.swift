@@ -16,7 +16,11 @@ package struct TokenClient {
 
     package static func instructions(token: String, expiry: String, isForGateways: Bool = false) -> [String] {
         [
-            "Run this on each \(isForGateways ? "machine of the application" : "new machine, with that machine's address"). The token is valid until \(expiry.prefix(10)) \(expiry.dropFirst(11).prefix(5)) UTC.",
+            """
+            Run this on each \
+            \(isForGateways ? "machine of the application" : "new machine, with that machine's address"). The token is \
+            valid until \(expiry.prefix(10)) \(expiry.dropFirst(11).prefix(5)) UTC.
+            """,
             "", "  ddbnode join \(token) \(isForGateways ? "--gateway" : "--listen <host>:7001")",
         ]
     }
@@ -24,8 +28,13 @@ package struct TokenClient {
     package func create(lifetimeSeconds: Int, isForGateways: Bool = false) throws(CommandFailure) {
         let reply = try client.request(".token create \(lifetimeSeconds)\(isForGateways ? " gateway" : "")")
         terminal.result(
-            Self.instructions(token: reply["token"] ?? "", expiry: reply["expires"] ?? "", isForGateways: isForGateways),
-            json: .object(reply.fields.map { ($0, .text($1)) }))
+            Self.instructions(
+                token: reply["token"] ?? "",
+                expiry: reply["expires"] ?? "",
+                isForGateways: isForGateways
+            ),
+            json: .object(reply.fields.map { ($0, .text($1)) })
+        )
     }
 
     /// The rows have the columns node, id, state and expires.
@@ -35,7 +44,9 @@ package struct TokenClient {
         for node in cluster.members {
             do throws(CommandFailure) {
                 guard node.state != nil else { throw CommandFailure("it does not answer") }
-                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map { ["\(node.id)"] + $0 }
+                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map {
+                    ["\(node.id)"] + $0
+                }
             } catch {
                 if node.id == cluster.reportedBy { throw error }
                 terminal.warn("the tokens of node \(node.id) are unknown: \(error.message)")
@@ -48,23 +59,35 @@ package struct TokenClient {
         let rows = try allTokens()
         let tokens = rows.map { row in
             JSON.object([
-                ("node", JSON(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])), ("expires", .text(row[3])),
+                ("node", JSON(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])),
+                ("expires", .text(row[3])),
             ])
         }
-        terminal.result(StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows), json: .object([("tokens", .list(tokens))]))
+        terminal.result(
+            StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows),
+            json: .object([("tokens", .list(tokens))])
+        )
     }
 
     /// - Parameter acceptsUnknownID: whether to go on if neither a running gateway nor a stored token has the ID.
     package func revokeGatewayKey(id: String, acceptsUnknownID: Bool) throws(CommandFailure) {
         let cluster: ClusterOverview = try client.overview()
-        guard let master = cluster.master else { throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable) }
-        if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }), try !allTokens().contains(where: { $0[1] == id }) {
+        guard let master = cluster.master else {
+            throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable)
+        }
+        if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }),
+            try !allTokens().contains(where: { $0[1] == id })
+        {
             throw CommandFailure(
                 "no running gateway and no token has the ID \(id), and nothing was revoked; "
-                    + "check it with ddbnode history, and give --force if it is right")
+                    + "check it with ddbnode history, and give --force if it is right"
+            )
         }
         try client.run(.revokeGatewayKey(id: id), on: master.id)
-        terminal.result(["No gateway whose key begins with \(id) is admitted any more."], json: .object([("revoked", .text(id))]))
+        terminal.result(
+            ["No gateway whose key begins with \(id) is admitted any more."],
+            json: .object([("revoked", .text(id))])
+        )
     }
 
     package func revoke(id: String) throws(CommandFailure) {
@@ -72,6 +95,9 @@ package struct TokenClient {
             throw CommandFailure("no reachable node has issued that token; ddbnode token list shows the IDs")
         }
         try client.run(.revokeToken(id: id), on: issuer)
-        terminal.result(["The token \(id) is revoked. Nodes and gateways that have joined with it stay."], json: .object([("revoked", .text(id))]))
+        terminal.result(
+            ["The token \(id) is revoked. Nodes and gateways that have joined with it stay."],
+            json: .object([("revoked", .text(id))])
+        )
     }
 }

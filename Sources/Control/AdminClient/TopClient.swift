@@ -25,14 +25,20 @@ package struct TopClient {
     }
 
     package func showPeriod(since: Moment, until: Moment) throws(CommandFailure) {
-        guard case .activity(let report) = try send(.activity(since: max(since, Moment(seconds: 0)), until: max(until, Moment(seconds: 0)))) else {
+        guard
+            case .activity(let report) = try send(
+                .activity(since: max(since, Moment(seconds: 0)), until: max(until, Moment(seconds: 0)))
+            )
+        else {
             throw CommandFailure("the node's reply is malformed")
         }
         terminal.result(TopScreen.lines(report), json: report.json)
     }
 
     private func present() throws(CommandFailure) -> (lines: [String], json: JSON) {
-        guard case .sessions(let rows, let gaps) = try send(.sessions) else { throw CommandFailure("the node's reply is malformed") }
+        guard case .sessions(let rows, let gaps) = try send(.sessions) else {
+            throw CommandFailure("the node's reply is malformed")
+        }
         return (TopScreen.lines(rows, gaps: gaps), rows.json(gaps: gaps))
     }
 

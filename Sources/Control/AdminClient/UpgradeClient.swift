@@ -25,19 +25,28 @@ package struct UpgradeClient {
     }
 
     /// Returns the exit code.
-    package func run(_ request: UpgradePlan.Request, isConfirmed: Bool, isDryRun: Bool) throws(CommandFailure) -> Int32 {
+    package func run(_ request: UpgradePlan.Request, isConfirmed: Bool, isDryRun: Bool) throws(CommandFailure) -> Int32
+    {
         if !isDryRun { try awaitStartingNodes() }
         let plan: UpgradePlan = try makePlan(request)
         guard !plan.steps.isEmpty else { return report(plan, after: []) }
         terminal.say(plan.standing + ["", "Plan:"] + plan.steps.enumerated().map { "  \($0 + 1). \($1.sentence)" })
         guard !isDryRun else {
-            terminal.result(["This was a dry run, so nothing was changed."], json: json(plan, steps: plan.steps, isDryRun: true))
+            terminal.result(
+                ["This was a dry run, so nothing was changed."],
+                json: json(plan, steps: plan.steps, isDryRun: true)
+            )
             return 0
         }
         if plan.needsConfirmation, !isConfirmed {
             try terminal.confirm()
             guard try makePlan(request).series == plan.series else {
-                throw CommandFailure("nothing was changed, because the cluster has changed since the plan was shown; run the command again")
+                throw CommandFailure(
+                    """
+                    nothing was changed, because the cluster has changed since the plan was shown; run the command \
+                    again
+                    """
+                )
             }
         }
         for (index, step) in plan.steps.enumerated() {
@@ -52,27 +61,42 @@ package struct UpgradeClient {
     private func awaitStartingNodes() throws(CommandFailure) {
         _ = try client.overview()
         try? client.wait(for: "the nodes", seconds: Self.startSeconds, terminal) {
-            guard let cluster = try? client.overview(), cluster.master != nil else { return "the cluster has no master" }
-            return cluster.members.lazy.filter { $0.state != .applyFailed }.compactMap { client.obstacle(of: $0.id, in: cluster) }.first
+            guard let cluster = try? client.overview(), cluster.master != nil else {
+                return "the cluster has no master"
+            }
+            return cluster.members.lazy.filter { $0.state != .applyFailed }.compactMap {
+                client.obstacle(of: $0.id, in: cluster)
+            }.first
         }
     }
 
     private func state(of node: Int) throws(CommandFailure) -> (record: UpgradeRecord, origin: ServerSeries?) {
-        guard case .upgradeState(let record, let origin) = try client.send(.upgradeState, to: node) else { throw .malformedReply(of: node) }
+        guard case .upgradeState(let record, let origin) = try client.send(.upgradeState, to: node) else {
+            throw .malformedReply(of: node)
+        }
         return (record, origin)
     }
 
     private func makePlan(_ request: UpgradePlan.Request) throws(CommandFailure) -> UpgradePlan {
         let cluster: ClusterOverview = try client.overview()
-        guard let master = cluster.master?.id else { throw CommandFailure("the cluster has no master now; see ddbnode status", .unavailable) }
-        if let node = cluster.members.first(where: { $0.state != nil && !$0.features.contains(.orderedConfiguration) }) {
-            throw CommandFailure("node \(node.id) runs an older release of ddbnode; upgrade that first, with ddbnode restart --rolling")
+        guard let master = cluster.master?.id else {
+            throw CommandFailure("the cluster has no master now; see ddbnode status", .unavailable)
+        }
+        if let node = cluster.members.first(where: { $0.state != nil && !$0.features.contains(.orderedConfiguration) })
+        {
+            throw CommandFailure(
+                "node \(node.id) runs an older release of ddbnode; upgrade that first, with ddbnode restart --rolling"
+            )
         }
         var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: .now)
         facts.record = try state(of: master).record
         for node in cluster.members where node.isWorking { facts.origins[node.id] = try? state(of: node.id).origin }
-        (facts.hasBackups, facts.skipsBackup) = (try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil, skipsBackup)
-        do throws(OperationPlan.Refusal) { return try UpgradePlan(request, in: cluster, facts) } catch { throw CommandFailure(error.reason) }
+        (facts.hasBackups, facts.skipsBackup) = (
+            try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil, skipsBackup
+        )
+        do throws(OperationPlan.Refusal) { return try UpgradePlan(request, in: cluster, facts) } catch {
+            throw CommandFailure(error.reason)
+        }
     }
 
     // MARK: Steps
@@ -89,13 +113,16 @@ package struct UpgradeClient {
             try verify()
             try changeRecord { ($0.verifiedAt, $0.verifiedSeries) = (.now, plan.series) }
         case .choose(let series): try choose(series)
-        case .switchover(let from, let to): try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(from: from, to: to)
+        case .switchover(let from, let to):
+            try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(from: from, to: to)
         case .finish: try changeRecord { $0.isFinished = true }
         case .forget: try changeRecord { ($0.chosenSeries, $0.isFinished) = (nil, nil) }
         }
     }
 
-    func choose(_ series: ServerSeries) throws(CommandFailure) { try changeRecord { ($0.chosenSeries, $0.isFinished) = (series, nil) } }
+    func choose(_ series: ServerSeries) throws(CommandFailure) {
+        try changeRecord { ($0.chosenSeries, $0.isFinished) = (series, nil) }
+    }
 
     private func changeRecord(_ change: (inout UpgradeRecord) -> Void) throws(CommandFailure) {
         let session: ConfigSession = try ConfigSession(client)
@@ -113,7 +140,9 @@ package struct UpgradeClient {
         var rows: [[String]] = []
         try client.wait(for: "another verification", seconds: timeoutSeconds, terminal) { () throws(CommandFailure) in
             do throws(CommandFailure) {
-                rows = try client.request(".verify", timeoutMs: Self.verificationMsMax).rows.map { $0.map { $0 ?? "-" } }
+                rows = try client.request(".verify", timeoutMs: Self.verificationMsMax).rows.map {
+                    $0.map { $0 ?? "-" }
+                }
             } catch {
                 guard error.refusal == .verifyRunning else { throw error }
                 return error.message
@@ -126,14 +155,22 @@ package struct UpgradeClient {
             "  \($0[0]).\($0[1]) on node \($0[2]) is \($0[4] == "differs" ? "different" : $0[4]): \($0[5])"
         }
         throw CommandFailure(
-            (["the master was not changed, because the verification has \(findings.count) findings; ddbnode verify lists them all"] + lines).joined(
-                separator: "\n"))
+            ([
+                """
+                the master was not changed, because the verification has \(findings.count) findings; ddbnode verify \
+                lists them all
+                """
+            ] + lines).joined(
+                separator: "\n"
+            )
+        )
     }
 
     // MARK: The result
 
     private func report(_ plan: UpgradePlan, after steps: [UpgradePlan.Step]) -> Int32 {
-        let next: [String] = plan.next.isEmpty ? ["No upgrade is in progress."] : ["Next: " + plan.next[0]] + plan.next.dropFirst()
+        let next: [String] =
+            plan.next.isEmpty ? ["No upgrade is in progress."] : ["Next: " + plan.next[0]] + plan.next.dropFirst()
         terminal.result(plan.standing + [""] + next, json: json(plan, steps: steps, isDryRun: false))
         return plan.isBlocked ? 1 : 0
     }
@@ -141,9 +178,17 @@ package struct UpgradeClient {
     private func json(_ plan: UpgradePlan, steps: [UpgradePlan.Step], isDryRun: Bool) -> JSON {
         .object([
             ("stage", .text(plan.stage.rawValue)), ("dry_run", .boolean(isDryRun)),
-            ("nodes", .list(plan.series.sorted { $0.key < $1.key }.map { .object([("id", .number($0)), ("series", .text("\($1)"))]) })),
-            ("way_back_open", plan.isWayBackOpen.map { .boolean($0) } ?? .text(nil)), ("standing", .list(plan.standing.map { .text($0) })),
-            ("steps", .list(steps.map { .text($0.sentence) })), ("next", .text(plan.next.isEmpty ? nil : plan.next.joined(separator: " "))),
+            (
+                "nodes",
+                .list(
+                    plan.series.sorted { $0.key < $1.key }.map {
+                        .object([("id", .number($0)), ("series", .text("\($1)"))])
+                    }
+                )
+            ),
+            ("way_back_open", plan.isWayBackOpen.map { .boolean($0) } ?? .text(nil)),
+            ("standing", .list(plan.standing.map { .text($0) })), ("steps", .list(steps.map { .text($0.sentence) })),
+            ("next", .text(plan.next.isEmpty ? nil : plan.next.joined(separator: " "))),
         ])
     }
 }

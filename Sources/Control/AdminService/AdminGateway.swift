@@ -44,7 +44,9 @@ package struct AdminGateway {
 
     /// - Parameter authorized: called after the privilege check has passed, before the command runs.
     package func perform(
-        _ command: AdminCommand, for client: ClientIdentity, authorized: @escaping () -> Void = {},
+        _ command: AdminCommand,
+        for client: ClientIdentity,
+        authorized: @escaping () -> Void = {},
         done: @escaping (Result<AdminResult, ReplyError>) -> Void
     ) {
         var prepared = command
@@ -57,10 +59,13 @@ package struct AdminGateway {
         if isVerification, let error = node.facts.notReadyError { return done(.failure(error)) }
         authorize(command, client) { refusal in
             // Audit refusals now. Also audit a verification now, at its start, because it may run for hours.
-            if refusal != nil || isVerification, let text = command.auditText { audit(text, by: client, error: refusal, isUnprivileged: true) }
+            if refusal != nil || isVerification, let text = command.auditText {
+                audit(text, by: client, error: refusal, isUnprivileged: true)
+            }
             if let refusal { return done(.failure(refusal)) }
             authorized()
-            node.callOnNodeLoop { [handler, prepared, sender = AdminSender(number: client.clientNumber, auditName: client.auditName)] in
+            node.callOnNodeLoop {
+                [handler, prepared, sender = AdminSender(number: client.clientNumber, auditName: client.auditName)] in
                 handler.perform(prepared, for: sender, done: $0)
             } done: { (result: Result<AdminResult, ReplyError>) in
                 let error: ReplyError? = if case .failure(let error) = result { error } else { nil }
@@ -72,13 +77,18 @@ package struct AdminGateway {
         }
     }
 
-    package func cancel(for client: ClientIdentity) { LoopActor.post { [handler, number = client.clientNumber] in handler.cancel(client: number) } }
+    package func cancel(for client: ClientIdentity) {
+        LoopActor.post { [handler, number = client.clientNumber] in handler.cancel(client: number) }
+    }
 
-    /// - Parameter isUnprivileged: whether a client without privileges could cause this audit entry. Such entries are rate-limited.
+    /// - Parameter isUnprivileged: whether a client without privileges could cause this audit entry. Such entries are
+    ///   rate-limited.
     package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
         log.logAndAudit(
-            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.messageText ?? "ok"],
-            isUnprivileged: isUnprivileged)
+            "an operator's command",
+            ["command": command, "by": client.auditName, "answer": error?.messageText ?? "ok"],
+            isUnprivileged: isUnprivileged
+        )
     }
 
     private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
@@ -87,14 +97,26 @@ package struct AdminGateway {
         case .status, .nodes, .overview, .redeemToken: done(nil)
         // A token yields the cluster's secret, which gives more than any account has.
         case .createToken where !client.isOperator:
-            let advice = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
+            let advice =
+                """
+                connect through the node's data directory, with the cluster's secret, or with a certificate of \
+                tls.operators
+                """
             done(ReplyError(.adminRefused, "an account may not create join tokens: \(advice)"))
         // The command shows what listens in the node's network.
         case .reach, .relayed(_, .reach):
-            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not run .reach: connect through the node's data directory"))
-        case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken, .revokeGatewayKey, .control, .released,
-            .relayed, .events, .digests, .sessions, .settings, .remove, .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause,
-            .resume, .reload, .restart, .shutdown:
+            done(
+                client.isOperator
+                    ? nil
+                    : ReplyError(
+                        .adminRefused,
+                        "an account may not run .reach: connect through the node's data directory"
+                    )
+            )
+        case .acknowledge, .history, .inspect, .createToken, .createGatewayToken, .listTokens, .revokeToken,
+            .revokeGatewayKey, .control, .released, .relayed, .events, .digests, .sessions, .settings, .remove,
+            .setVote, .rebuild, .promote, .promoteAfterSiteLoss, .switchover, .pause, .resume, .reload, .restart,
+            .shutdown:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
         }
@@ -103,17 +125,26 @@ package struct AdminGateway {
     private func authorize(_ request: AdminRequest, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
         switch request {
         case .features: done(nil)
-        case .config(.get), .config(.variable), .config(.history), .rotate(.certificate, _): Privilege.operateCluster.check(client, done: done)
+        case .config(.get), .config(.variable), .config(.history), .rotate(.certificate, _):
+            Privilege.operateCluster.check(client, done: done)
         case .rotate:
-            let advice: String = "connect through the node's data directory, with the cluster's secret, or with a certificate of tls.operators"
-            done(client.isOperator ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)"))
-        // An import creates accounts with any privileges, and a restored table can have any table's rows. The configuration decides about
-        // encryption, and about where all data is copied to.
+            let advice: String =
+                """
+                connect through the node's data directory, with the cluster's secret, or with a certificate of \
+                tls.operators
+                """
+            done(
+                client.isOperator
+                    ? nil : ReplyError(.adminRefused, "an account may not change the cluster's secret: \(advice)")
+            )
+        // An import creates accounts with any privileges, and a restored table can have any table's rows. The
+        // configuration decides about encryption, and about where all data is copied to.
         case .importing(.start), .importing(.allow), .backup(.restoreTable), .config:
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
-        case .importing, .backup, .upgradeState, .sessions, .activity: Privilege.operateCluster.check(client, done: done)
+        case .importing, .backup, .upgradeState, .sessions, .activity:
+            Privilege.operateCluster.check(client, done: done)
         }
     }
 }

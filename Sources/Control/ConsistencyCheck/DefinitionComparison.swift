@@ -9,7 +9,8 @@ import TableChecksums
 
 /// Compares one page of a slave's definitions with the master's.
 ///
-/// A first reading only names suspects. Each is read again at a common position, and counts only if no DDL has touched it meanwhile.
+/// A first reading only names suspects. Each is read again at a common position, and counts only if no DDL has touched
+/// it meanwhile.
 @LoopActor struct DefinitionComparison {
     struct Result {
         let start: DefinitionPage.Start
@@ -43,7 +44,9 @@ import TableChecksums
         let reference: DefinitionPage = try await master.answer(.read(start, isPortable: false, atLeast: 0)).page
         if start.scope.database == nil, [.tables, .triggers].contains(start.scope.kind) {
             result.hasCompared = false
-            result.following = reference.entries.map { DefinitionPage.Start(DefinitionScope(start.scope.kind, database: $0.name.database)) }
+            result.following = reference.entries.map {
+                DefinitionPage.Start(DefinitionScope(start.scope.kind, database: $0.name.database))
+            }
             result.end = reference.end
         } else {
             let copy: DefinitionPage = try await slave.answer(.read(start, isPortable: false, atLeast: 0)).page
@@ -62,8 +65,11 @@ import TableChecksums
         return result
     }
 
-    /// Compares all pages of the scopes. A page is repeated while its objects are being changed, or the master may be about to repair them.
-    func compareAll(_ scopes: [DefinitionScope], pause: @LoopActor (_ milliseconds: Int) async -> Void) async throws(VerifyError) -> [Result] {
+    /// Compares all pages of the scopes. A page is repeated while its objects are being changed, or the master may be
+    /// about to repair them.
+    func compareAll(_ scopes: [DefinitionScope], pause: @LoopActor (_ milliseconds: Int) async -> Void)
+        async throws(VerifyError) -> [Result]
+    {
         var starts: [DefinitionPage.Start] = scopes.map { DefinitionPage.Start($0) }
         var results: [Result] = []
         var attemptCount: Int = 0
@@ -72,7 +78,8 @@ import TableChecksums
             let mayRepeat: Bool = attemptCount < Self.attemptsPerPageMax
             do throws(VerifyError) {
                 let result: Result = try await compare(start)
-                let isFinal: Bool = result.unsettled.isEmpty && !result.differences.keys.contains { $0.kind == .routineGrants }
+                let isFinal: Bool =
+                    result.unsettled.isEmpty && !result.differences.keys.contains { $0.kind == .routineGrants }
                 if isFinal || !mayRepeat {
                     starts.replaceSubrange((starts.count - 1)..., with: result.following)
                     results.append(result)
@@ -92,21 +99,28 @@ import TableChecksums
     }
 
     /// Returns the differences at a common position, or nil if the objects are being changed.
-    private func confirm(_ start: DefinitionPage.Start, isPortable: Bool) async throws(VerifyError) -> [DefinitionName: String]? {
+    private func confirm(_ start: DefinitionPage.Start, isPortable: Bool) async throws(VerifyError) -> [DefinitionName:
+        String]?
+    {
         let reference: DefinitionReply = try await master.answer(.readReference(start, isPortable: isPortable))
         guard reference.changedScopes.isEmpty else { return nil }
-        let copy: DefinitionPage = try await readSlave(.read(start, isPortable: isPortable, atLeast: reference.sequence))
+        let copy: DefinitionPage = try await readSlave(
+            .read(start, isPortable: isPortable, atLeast: reference.sequence)
+        )
         guard !reference.page.hasEntry(.locked), !copy.hasEntry(.locked) else { return nil }
         let differences: [DefinitionName: String] = reference.page.differences(from: copy).details
         guard !differences.isEmpty else { return [:] }
         // The slave may have gone past that position.
         let watched: DefinitionScope = reference.page.hasEntry(.dependent) ? DefinitionScope(.tables) : start.scope
-        return try await master.answer(.change(of: watched, after: reference.cursor)).changedScopes.isEmpty ? differences : nil
+        return try await master.answer(.change(of: watched, after: reference.cursor)).changedScopes.isEmpty
+            ? differences : nil
     }
 
     private func readSlave(_ request: DefinitionRequest) async throws(VerifyError) -> DefinitionPage {
         for _ in 1..<Self.catchUpAttemptsMax {
-            do throws(VerifyError) { return try await slave.answer(request).page } catch { guard case .catchUpTimedOut = error else { throw error } }
+            do throws(VerifyError) { return try await slave.answer(request).page } catch {
+                guard case .catchUpTimedOut = error else { throw error }
+            }
         }
         return try await slave.answer(request).page
     }

@@ -11,7 +11,8 @@ package import Replication
 import SchemaCatalog
 import TableChecksums
 
-/// On the master, compares every slave's definitions and accounts with its own, and notices when the master is the node that has changed.
+/// On the master, compares every slave's definitions and accounts with its own, and notices when the master is the node
+/// that has changed.
 @LoopActor package final class DefinitionMonitor {
     /// Whether the master is writing to its log for a repair.
     package var isWriting: Bool { repairCount > 0 }
@@ -26,7 +27,8 @@ import TableChecksums
     private var reportedObjects: Set<String> = []
 
     /// - Parameter onUnloggedChange: called if the log probably does not lead to the master's state of the object.
-    package init(_ context: NodeContext, _ verifier: Verifier, onUnloggedChange: @escaping @LoopActor (String) -> Void) {
+    package init(_ context: NodeContext, _ verifier: Verifier, onUnloggedChange: @escaping @LoopActor (String) -> Void)
+    {
         self.context = context
         self.verifier = verifier
         self.onUnloggedChange = onUnloggedChange
@@ -36,7 +38,13 @@ import TableChecksums
     package var statusFields: [StatusField] {
         let pending: [String] = slaves.filter { !$0.value.isCurrent }.keys.sorted().map { "\($0)" }
         return slaves.isEmpty
-            ? [] : [StatusField("verify.definitions", pending.isEmpty ? "current" : "pending for \(pending.joined(separator: ","))")]
+            ? []
+            : [
+                StatusField(
+                    "verify.definitions",
+                    pending.isEmpty ? "current" : "pending for \(pending.joined(separator: ","))"
+                )
+            ]
     }
 
     /// Call this once a second.
@@ -46,7 +54,9 @@ import TableChecksums
     ///   - mayWrite: false while the master is handing over.
     package func tick(slaves profiles: [NodeID: NodeProfile]?, mayWrite: Bool) {
         self.mayWrite = mayWrite
-        let members: [Member] = profiles == nil ? [] : context.membership.memberSet.members.filter { $0.id != context.id && $0.kind != .witness }
+        let members: [Member] =
+            profiles == nil
+            ? [] : context.membership.memberSet.members.filter { $0.id != context.id && $0.kind != .witness }
         for (id, slave) in slaves where !members.contains(where: { $0.id == id }) {
             slave.stop()
             slaves[id] = nil
@@ -64,14 +74,19 @@ import TableChecksums
 
     private func makeSlave(_ id: NodeID) -> SlaveDefinitions {
         SlaveDefinitions(
-            id, context, verifier, repairRoutineGrants: { [weak self] in await self?.replicateGrants($0) },
-            onCompared: { [weak self] in self?.settleIfAllAreEqual() })
+            id,
+            context,
+            verifier,
+            repairRoutineGrants: { [weak self] in await self?.replicateGrants($0) },
+            onCompared: { [weak self] in self?.settleIfAllAreEqual() }
+        )
     }
 
     /// Each node remembers this point, so that the next master need not compare everything.
     private func settleIfAllAreEqual() {
         let known: KnownDifferences = verifier.knownDifferences
-        guard !slaves.isEmpty, slaves.allSatisfy({ $0.value.isCompared && known.definitions(on: $0.key).isEmpty }) else { return }
+        guard !slaves.isEmpty, slaves.allSatisfy({ $0.value.isCompared && known.definitions(on: $0.key).isEmpty })
+        else { return }
         let changes: DefinitionChanges = context.database.schema.shared.definitionChanges
         changes.settle(at: changes.cursor)
         for slave in slaves.values { slave.settle() }
@@ -85,7 +100,8 @@ import TableChecksums
         verifier.storeDifferences(known)
     }
 
-    /// The slaves have the state to which the log leads. One that meets another shape rebuilds itself before any comparison.
+    /// The slaves have the state to which the log leads. One that meets another shape rebuilds itself before any
+    /// comparison.
     private func reportUnloggedChanges(_ profiles: [NodeID: NodeProfile]) {
         let common: [String] = verifier.knownDifferences.common(to: Set(profiles.keys)).map(\.description)
         let objects: Set<String> = Set(common + profiles.values.compactMap(\.mismatchedTable).map { "table \($0)" })
@@ -98,12 +114,18 @@ import TableChecksums
         repairCount += 1
         defer { repairCount -= 1 }
         let result: Result<Void, DatabaseError> = await withCheckedContinuation { waiter in
-            AccountReplication(of: accounts, in: [.routines], context.loop, context.adminTarget).run { waiter.resume(returning: $0) }
+            AccountReplication(of: accounts, in: [.routines], context.loop, context.adminTarget).run {
+                waiter.resume(returning: $0)
+            }
         }
         let names: String = accounts.sorted().prefix(10).joined(separator: ", ")
         switch result {
         case .success: context.log.notice("the master's privileges on routines were replicated", ["accounts": names])
-        case .failure(let error): context.log.warning("privileges on routines could not be replicated", ["accounts": names, "why": "\(error)"])
+        case .failure(let error):
+            context.log.warning(
+                "privileges on routines could not be replicated",
+                ["accounts": names, "why": "\(error)"]
+            )
         }
     }
 }

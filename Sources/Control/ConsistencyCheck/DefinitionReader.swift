@@ -36,23 +36,33 @@ import TableChecksums
 
     private var changes: DefinitionChanges { context.database.schema.shared.definitionChanges }
 
-    func read(_ start: DefinitionPage.Start, isPortable: Bool, atLeast sequence: UInt64) async throws(VerifyError) -> DefinitionReply {
-        guard await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.catchUpMsMax, on: context.loop) else {
+    func read(_ start: DefinitionPage.Start, isPortable: Bool, atLeast sequence: UInt64) async throws(VerifyError)
+        -> DefinitionReply
+    {
+        guard await context.appliedPosition.reaches(sequence: sequence, withinMs: Self.catchUpMsMax, on: context.loop)
+        else {
             throw .catchUpTimedOut("it has not applied transaction \(sequence) yet")
         }
         var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
-        do throws(DatabaseError) { reply.page = try await readPage(start, isPortable: isPortable) } catch { throw Self.failure(error) }
+        do throws(DatabaseError) { reply.page = try await readPage(start, isPortable: isPortable) } catch {
+            throw Self.failure(error)
+        }
         return reply
     }
 
-    /// DDL takes effect before it is logged. Any that the page shows is therefore either still running, or within the position that is read last.
+    /// DDL takes effect before it is logged. Any that the page shows is therefore either still running, or within the
+    /// position that is read last.
     func readReference(_ start: DefinitionPage.Start, isPortable: Bool) async throws(VerifyError) -> DefinitionReply {
         var reply: DefinitionReply = try await read(start, isPortable: isPortable, atLeast: 0)
         do throws(DatabaseError) {
             let running: [[String?]] = try await connection.result(of: Self.runningSQL).rows
-            let changing: [DefinitionScope] = running.flatMap { DefinitionScope.changed(byRunning: $0[1] ?? "", database: $0[0] ?? "") }
+            let changing: [DefinitionScope] = running.flatMap {
+                DefinitionScope.changed(byRunning: $0[1] ?? "", database: $0[0] ?? "")
+            }
             reply.changedScopes = changing.filter(start.scope.overlaps)
-            reply.sequence = Position(list: try await connection.result(of: "SELECT @@GLOBAL.gtid_binlog_pos").firstField ?? "")?.sequence ?? 0
+            reply.sequence =
+                Position(list: try await connection.result(of: "SELECT @@GLOBAL.gtid_binlog_pos").firstField ?? "")?
+                .sequence ?? 0
         } catch {
             throw Self.failure(error)
         }
@@ -61,26 +71,34 @@ import TableChecksums
 
     private static func failure(_ error: DatabaseError) -> VerifyError {
         if error.lostConnection { return .nodeLost("its database: \(error)") }
-        return error.number == lockedError ? .schemaChanged(error.messageText) : .failed(ServerMessageRedactor.withoutValues("\(error)"))
+        return error.number == lockedError
+            ? .schemaChanged(error.messageText) : .failed(ServerMessageRedactor.withoutValues("\(error)"))
     }
 
     // MARK: Pages
 
-    private func readPage(_ start: DefinitionPage.Start, isPortable: Bool) async throws(DatabaseError) -> DefinitionPage {
+    private func readPage(_ start: DefinitionPage.Start, isPortable: Bool) async throws(DatabaseError) -> DefinitionPage
+    {
         var page: DefinitionPage = DefinitionPage()
         page.version = try await connection.result(of: "SELECT SUBSTRING_INDEX(VERSION(), '-', 1)").firstField ?? ""
         page.isComparable = start.scope.kind != .accounts || context.database.isPrivate
         guard page.isComparable else { return page }
         let isAfterStart: (DefinitionName) -> Bool = { name in start.after.map { name > $0 } ?? true }
         guard start.scope.kind == .tables, let database = start.scope.database else {
-            let rows: [[String?]] = try await query(DefinitionQueries.selectDigests(in: start.scope, isPortable: isPortable))
-            let entries: [Entry] = rows.compactMap(Self.entry).filter { isAfterStart($0.name) }.sorted { $0.name < $1.name }
+            let rows: [[String?]] = try await query(
+                DefinitionQueries.selectDigests(in: start.scope, isPortable: isPortable)
+            )
+            let entries: [Entry] = rows.compactMap(Self.entry).filter { isAfterStart($0.name) }.sorted {
+                $0.name < $1.name
+            }
             page.entries = Array(entries.prefix(Self.objectsPerPage))
             page.end = entries.count > Self.objectsPerPage ? page.entries.last?.name : nil
             return page
         }
         let rows: [[String?]] = try await query(DefinitionQueries.selectTableNames(in: start.scope))
-        let names: [DefinitionName] = rows.map { DefinitionName(.table, database: database, name: $0[0] ?? "") }.filter(isAfterStart).sorted()
+        let names: [DefinitionName] = rows.map { DefinitionName(.table, database: database, name: $0[0] ?? "") }.filter(
+            isAfterStart
+        ).sorted()
         for name in names.prefix(Self.tablesPerPage) {
             if let entry = try await readTable(name, isPortable: isPortable) { page.entries.append(entry) }
         }
@@ -115,7 +133,8 @@ import TableChecksums
         }
     }
 
-    /// The server prints some characters as `?`. It logs `CREATE TABLE … SELECT` with that text, so a slave may really have that character.
+    /// The server prints some characters as `?`. It logs `CREATE TABLE … SELECT` with that text, so a slave may really
+    /// have that character.
     private func readExactValues(of table: ObjectName, printedAs text: String) async throws(DatabaseError) -> String {
         guard text.hasPrefix("CREATE TABLE"), text.utf8.contains(UInt8(ascii: "?")) else { return "" }
         var values: String = ""
@@ -126,7 +145,8 @@ import TableChecksums
     }
 
     private func showCreate(_ kind: String, _ table: ObjectName) async throws(DatabaseError) -> String {
-        try await connection.result(of: DefinitionQueries.settingsSQL + "SHOW CREATE \(kind) \(table.quoted)").rows.first?[1] ?? ""
+        try await connection.result(of: DefinitionQueries.settingsSQL + "SHOW CREATE \(kind) \(table.quoted)").rows
+            .first?[1] ?? ""
     }
 
     private func describe(_ table: ObjectName) async throws(DatabaseError) -> String {

@@ -33,7 +33,8 @@ import TableChecksums
 
     /// Call this once a second.
     ///
-    /// - Parameter profiles: the profiles of the connected slaves, or nil unless this node is a master that accepts writes.
+    /// - Parameter profiles: the profiles of the connected slaves, or nil unless this node is a master that accepts
+    ///   writes.
     package func tick(slaves profiles: [NodeID: NodeProfile]?) {
         let nowMs: Int = EventLoop.nowMs()
         let unixMs: Int = Int(WallClock.unixTimeMs())
@@ -45,17 +46,26 @@ import TableChecksums
             return planner = VerifyPlanner()
         }
         verifier.changeRecord { $0.ticked(nowMs: unixMs) }
-        if let run = verifier.currentRun, nowMs - progressStoredAtMs >= Self.progressIntervalMs { storeProgress(of: run) }
+        if let run = verifier.currentRun, nowMs - progressStoredAtMs >= Self.progressIntervalMs {
+            storeProgress(of: run)
+        }
         guard !verifier.isBusyForOperator else { return }
         let replicating: Set<NodeID> = Set(verifier.delegate.nodes().filter(\.state.isReplicating).map(\.id))
         let slaves: [NodeID: Int] = profiles.filter { replicating.contains($0.key) }.mapValues { $0.snapshotCount ?? 0 }
         let suspected: KnownDifferences = suspectedDifferences(profiles)
-        let isDue: Bool? = intervalMs.map { verifier.record.resumesAt != nil || unixMs >= verifier.record.dueAtMs(intervalMs: $0) }
+        let isDue: Bool? = intervalMs.map {
+            verifier.record.resumesAt != nil || unixMs >= verifier.record.dueAtMs(intervalMs: $0)
+        }
         var next: VerifyPlanner = planner
         let rewritten: Set<TableName> = pendingRows.dueTables(replicating: Set(slaves.keys), nowMs: nowMs)
         guard
             let work = next.ticked(
-                slaves: slaves, hasDifferences: !suspected.isEmpty, hasPendingTables: !rewritten.isEmpty, isDue: isDue, nowMs: nowMs)
+                slaves: slaves,
+                hasDifferences: !suspected.isEmpty,
+                hasPendingTables: !rewritten.isEmpty,
+                isDue: isDue,
+                nowMs: nowMs
+            )
         else { return planner = next }
         // Ending an interrupted run changes the planner, so the plan is adopted afterwards.
         verifier.endBackgroundWork()
@@ -72,16 +82,20 @@ import TableChecksums
     /// Only a master records such DDL, from its log.
     private func collectRewrittenTables() {
         let schema: SharedSchema = context.database.schema.shared
-        let slaves: Set<NodeID> = Set(context.membership.memberSet.members.filter { $0.kind != .witness }.map(\.id)).subtracting([context.id])
+        let slaves: Set<NodeID> = Set(context.membership.memberSet.members.filter { $0.kind != .witness }.map(\.id))
+            .subtracting([context.id])
         let run: UInt32 = schema.definitionChanges.cursor.run
         if changeCursor?.run != run { changeCursor = DefinitionCursor(run: run, number: 0) }
         while changeCursor != schema.definitionChanges.cursor {
-            let (scopes, next): ([DefinitionScope], DefinitionCursor) = schema.definitionChanges.changes(after: changeCursor)
+            let (scopes, next): ([DefinitionScope], DefinitionCursor) = schema.definitionChanges.changes(
+                after: changeCursor
+            )
             changeCursor = next
             for scope in scopes where scope.isOfRows {
                 guard let database = scope.database, let name = scope.name else { continue }
                 let table: ObjectName = ObjectName(database: database, name: name)
-                guard scope.kind == .rows || schema.objects(with: .versioned).contains(where: { $0.name == table }) else { continue }
+                guard scope.kind == .rows || schema.objects(with: .versioned).contains(where: { $0.name == table })
+                else { continue }
                 pendingRows.add(TableName(database: database, table: name), slaves: slaves)
             }
         }
@@ -89,8 +103,12 @@ import TableChecksums
 
     /// A slave may know of a difference that this master has missed, or may have missed that it was repaired.
     private func suspectedDifferences(_ profiles: [NodeID: NodeProfile]) -> KnownDifferences {
-        let reported: [KnownDifferences] = profiles.values.compactMap { $0.verification.flatMap(KnownDifferences.init(text:)) }
-        return (reported + [verifier.knownDifferences]).reduce(KnownDifferences()) { $0.union($1.ofTables, of: memberIDs) }
+        let reported: [KnownDifferences] = profiles.values.compactMap {
+            $0.verification.flatMap(KnownDifferences.init(text:))
+        }
+        return (reported + [verifier.knownDifferences]).reduce(KnownDifferences()) {
+            $0.union($1.ofTables, of: memberIDs)
+        }
     }
 
     private func begin(_ selection: VerifySelection) {

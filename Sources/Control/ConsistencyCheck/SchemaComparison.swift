@@ -13,14 +13,22 @@ struct SchemaComparison {
     package private(set) var readErrorByNode: [NodeID: String] = [:]
 
     /// Reads each node's current schema of the table. A lagging node may appear to differ.
-    @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> SchemaComparison {
-        let replies = await snapshots.sendToAll([snapshots.masterID] + snapshots.slaveIDs, .readSchema(name, atLeast: 0))
+    @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError)
+        -> SchemaComparison
+    {
+        let replies = await snapshots.sendToAll(
+            [snapshots.masterID] + snapshots.slaveIDs,
+            .readSchema(name, atLeast: 0)
+        )
         guard let own = replies[snapshots.masterID] else { throw .nodeLost("the master is unreachable") }
         return SchemaComparison(try own.get().schema, replies, snapshots)
     }
 
-    /// Compares the schemas again after the slaves have caught up with the master. Throws if the master's schema changes meanwhile.
-    @LoopActor package static func confirmDifference(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> SchemaComparison {
+    /// Compares the schemas again after the slaves have caught up with the master. Throws if the master's schema
+    /// changes meanwhile.
+    @LoopActor package static func confirmDifference(_ name: TableName, _ snapshots: VerifySnapshots)
+        async throws(VerifyError) -> SchemaComparison
+    {
         let before = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
         let replies = await snapshots.sendToAll(snapshots.slaveIDs, .readSchema(name, atLeast: before.appliedSequence))
         let after = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
@@ -31,7 +39,8 @@ struct SchemaComparison {
     /// MariaDB 10.11 and 11.8 print some tables differently.
     private static func differOnlyInSpelling(_ first: TableSchema, _ second: TableSchema) -> Bool {
         guard first.kind == .table || first.kind == .versioned else { return false }
-        let hasOtherDefaults: Bool = first.createStatement.contains(" DEFAULT x'") != second.createStatement.contains(" DEFAULT x'")
+        let hasOtherDefaults: Bool =
+            first.createStatement.contains(" DEFAULT x'") != second.createStatement.contains(" DEFAULT x'")
         let respelled: [TableSchema] = [first, second].map { schema in
             var table: TableDefinition = TableDefinition(DDLText(Array(schema.createStatement.utf8)))
             table.moveInvisibleToEnd()
@@ -41,7 +50,11 @@ struct SchemaComparison {
         return respelled[0] == respelled[1]
     }
 
-    @LoopActor private init(_ master: TableSchema?, _ replies: [NodeID: Result<VerifyReply, VerifyError>], _ snapshots: VerifySnapshots) {
+    @LoopActor private init(
+        _ master: TableSchema?,
+        _ replies: [NodeID: Result<VerifyReply, VerifyError>],
+        _ snapshots: VerifySnapshots
+    ) {
         self.masterSchema = master
         for id in snapshots.slaveIDs {
             switch replies[id] {

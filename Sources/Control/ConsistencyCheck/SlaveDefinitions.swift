@@ -6,7 +6,8 @@ import NodeLogging
 import SchemaCatalog
 import TableChecksums
 
-/// Keeps one slave's definitions and accounts compared with the master's: whatever has changed on either node is compared again.
+/// Keeps one slave's definitions and accounts compared with the master's: whatever has changed on either node is
+/// compared again.
 @LoopActor final class SlaveDefinitions {
     /// A page that fails for a reason other than DDL is tried again this rarely.
     private static let failureRetryMs: Int = 60_000
@@ -35,7 +36,10 @@ import TableChecksums
     private var peer: VerifyPeer?
 
     init(
-        _ id: NodeID, _ context: NodeContext, _ verifier: Verifier, repairRoutineGrants: @escaping @LoopActor ([String]) async -> Void,
+        _ id: NodeID,
+        _ context: NodeContext,
+        _ verifier: Verifier,
+        repairRoutineGrants: @escaping @LoopActor ([String]) async -> Void,
         onCompared: @escaping @LoopActor () -> Void
     ) {
         self.id = id
@@ -53,7 +57,8 @@ import TableChecksums
 
     /// Whether nothing is known to await a comparison.
     var isCompared: Bool {
-        let hasAllChanges: Bool = slaveCursor != nil && masterCursor == context.database.schema.shared.definitionChanges.cursor
+        let hasAllChanges: Bool =
+            slaveCursor != nil && masterCursor == context.database.schema.shared.definitionChanges.cursor
         return hasAllChanges && queue.isEmpty && peer == nil && status != nil
     }
 
@@ -62,7 +67,8 @@ import TableChecksums
 
     /// Call this once a second.
     ///
-    /// - Parameter reportedCursor: the text of the slave's cursor, or nil if it is not connected, or its release has none.
+    /// - Parameter reportedCursor: the text of the slave's cursor, or nil if it is not connected, or its release has
+    ///   none.
     func tick(_ reported: NodeStatus?, reportedCursor: String?) {
         addMasterChanges()
         status = reported?.state.isReplicating == true && reportedCursor != nil ? reported : nil
@@ -70,12 +76,16 @@ import TableChecksums
         let hasNews: Bool =
             reportedCursor != slaveCursor?.description || sentDifferences != verifier.knownDifferences.ofDefinitions
             || settledCursor != sentSettledCursor
-        guard peer == nil, hasNews || queue.hasWork(applied: status.appliedPosition.sequence, nowMs: EventLoop.nowMs()) else { return }
+        guard peer == nil, hasNews || queue.hasWork(applied: status.appliedPosition.sequence, nowMs: EventLoop.nowMs())
+        else { return }
         let peer: VerifyPeer = VerifyPeer(context, id, status.address)
         self.peer = peer
         Task {
             do throws(VerifyError) { try await work(with: peer) } catch {
-                context.log.debug("the comparison of definitions is interrupted", ["node": "\(id)", "why": error.explanation])
+                context.log.debug(
+                    "the comparison of definitions is interrupted",
+                    ["node": "\(id)", "why": error.explanation]
+                )
             }
             peer.close()
             guard self.peer === peer else { return }
@@ -112,7 +122,9 @@ import TableChecksums
                 newsDueMs = EventLoop.nowMs() + Self.newsIntervalMs
             }
             let applied: UInt64 = status?.appliedPosition.sequence ?? 0
-            guard self.peer === peer, let start = queue.takeNext(applied: applied, nowMs: EventLoop.nowMs()) else { return }
+            guard self.peer === peer, let start = queue.takeNext(applied: applied, nowMs: EventLoop.nowMs()) else {
+                return
+            }
             let beganMs: Int = EventLoop.nowMs()
             do throws(VerifyError) {
                 let result: DefinitionComparison.Result = try await comparison.compare(start)
@@ -140,14 +152,18 @@ import TableChecksums
         }
         let reply: DefinitionReply = try await slave.answer(.changes(after: slaveCursor))
         slaveCursor = reply.cursor
-        // A rebuild or an operator may have removed a difference, also that of an object that depends on the changed one.
+        // A rebuild or an operator may have removed a difference, also that of an object that depends on the changed
+        // one.
         if !reply.changedScopes.isEmpty { add(reply.changedScopes + known.definitions(on: id).map(\.scope)) }
     }
 
     private func postpone(_ start: DefinitionPage.Start, after error: VerifyError) {
         var delayMs: Int = ComparisonQueue.retryMs
         if case .failed(let why) = error {
-            context.log.warning("definitions cannot be compared", ["node": "\(id)", "kind": start.scope.kind.rawValue, "why": why])
+            context.log.warning(
+                "definitions cannot be compared",
+                ["node": "\(id)", "kind": start.scope.kind.rawValue, "why": why]
+            )
             delayMs = Self.failureRetryMs
         }
         queue.add([start], sequence: 0, notBeforeMs: EventLoop.nowMs() + delayMs)
@@ -155,25 +171,40 @@ import TableChecksums
 
     private func record(_ comparison: DefinitionComparison.Result) async {
         var result: DefinitionComparison.Result = comparison
-        // A replica grants a new routine to its definer by itself, so these privileges are replicated once before they count as different.
-        let unrepaired: [DefinitionName] = result.differences.keys.filter { $0.kind == .routineGrants && !repairedGrants.contains($0) }
-        repairedGrants = repairedGrants.filter { !comparison.settles($0) || comparison.differences[$0] != nil }.union(unrepaired)
+        // A replica grants a new routine to its definer by itself, so these privileges are replicated once before they
+        // count as different.
+        let unrepaired: [DefinitionName] = result.differences.keys.filter {
+            $0.kind == .routineGrants && !repairedGrants.contains($0)
+        }
+        repairedGrants = repairedGrants.filter { !comparison.settles($0) || comparison.differences[$0] != nil }.union(
+            unrepaired
+        )
         result.unsettled.formUnion(unrepaired)
 
         var known: KnownDifferences = verifier.knownDifferences
         let found: [KnownDifferences.Difference] = Set(result.differences.keys).subtracting(unrepaired).map {
             KnownDifferences.Difference(id, $0.entry)
         }
-        known.replaceEntries({ $0.node == id && DefinitionName(entry: $0.name).map(result.settles) == true }, found: Set(found))
+        known.replaceEntries(
+            { $0.node == id && DefinitionName(entry: $0.name).map(result.settles) == true },
+            found: Set(found)
+        )
         // The slave may have stored other values while its table differed.
-        let corrected: Set<DefinitionName> = Set(verifier.knownDifferences.definitions(on: id)).subtracting(known.definitions(on: id))
+        let corrected: Set<DefinitionName> = Set(verifier.knownDifferences.definitions(on: id)).subtracting(
+            known.definitions(on: id)
+        )
         context.database.schema.shared.definitionChanges.record(
-            corrected.filter { $0.kind == .table }.map { DefinitionScope(.rows, database: $0.database, name: $0.name) })
+            corrected.filter { $0.kind == .table }.map { DefinitionScope(.rows, database: $0.database, name: $0.name) }
+        )
         verifier.storeDifferences(known)
 
         if !unrepaired.isEmpty { await repairRoutineGrants(unrepaired.map(\.name)) }
         queue.add(result.following, sequence: 0)
         let again: [DefinitionPage.Start] = Set(result.unsettled.map(\.scope)).map { DefinitionPage.Start($0) }
-        queue.add(again, sequence: context.appliedPosition.value.sequence, notBeforeMs: EventLoop.nowMs() + ComparisonQueue.retryMs)
+        queue.add(
+            again,
+            sequence: context.appliedPosition.value.sequence,
+            notBeforeMs: EventLoop.nowMs() + ComparisonQueue.retryMs
+        )
     }
 }

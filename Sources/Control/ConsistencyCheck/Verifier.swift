@@ -20,7 +20,8 @@ package import Telemetry
     var applyPause: (any ApplyPause)? { get }
 }
 
-/// Briefly stops a slave from applying transactions, so that a snapshot can be opened at an exact position. The pause expires automatically.
+/// Briefly stops a slave from applying transactions, so that a snapshot can be opened at an exact position. The pause
+/// expires automatically.
 @LoopActor package protocol ApplyPause: AnyObject {
     var isPaused: Bool { get }
     var pausedForMs: Int { get }
@@ -32,7 +33,8 @@ package import Telemetry
     func end()
 }
 
-/// Manages `.verify` runs on this node. At any time, the node coordinates at most one run, and at most one run reads its database.
+/// Manages `.verify` runs on this node. At any time, the node coordinates at most one run, and at most one run reads
+/// its database.
 @LoopActor package final class Verifier: DefinitionSource {
     private let context: NodeContext
     package private(set) unowned var delegate: any VerifyDelegate
@@ -56,14 +58,20 @@ package import Telemetry
         self.delegate = host
         do throws(TextFile.Problem) {
             switch try TextFile.readChecksummed(differencesPath) {
-            case .checked(let text)?, .unchecked(let text)?: knownDifferences = KnownDifferences(text: text) ?? knownDifferences
+            case .checked(let text)?, .unchecked(let text)?:
+                knownDifferences = KnownDifferences(text: text) ?? knownDifferences
             case nil: break
             }
         } catch {
-            context.log.warning("could not read the stored differences between nodes; run .verify again", ["why": "\(error)"])
+            context.log.warning(
+                "could not read the stored differences between nodes; run .verify again",
+                ["why": "\(error)"]
+            )
         }
         // Without a record, the next verification only comes sooner.
-        if case .checked(let text)? = try? TextFile.readChecksummed(recordPath) { record = VerifyRecord(text: text) ?? record }
+        if case .checked(let text)? = try? TextFile.readChecksummed(recordPath) {
+            record = VerifyRecord(text: text) ?? record
+        }
     }
 
     func changeRecord(_ change: (inout VerifyRecord) -> Void) {
@@ -76,7 +84,9 @@ package import Telemetry
     }
 
     /// Stores the master's record on a slave.
-    package func adoptRecord(_ text: String) { if let new = VerifyRecord(text: text), new.sinceMs > 0 { changeRecord { $0 = new } } }
+    package func adoptRecord(_ text: String) {
+        if let new = VerifyRecord(text: text), new.sinceMs > 0 { changeRecord { $0 = new } }
+    }
 
     func recordResult(_ summary: String, isComplete: Bool) {
         changeRecord { $0.ended(summary: summary, isComplete: isComplete, nowMs: Int(WallClock.unixTimeMs())) }
@@ -102,20 +112,28 @@ package import Telemetry
         let changes: DefinitionChanges = context.database.schema.shared.definitionChanges
         var reply: DefinitionReply = DefinitionReply(cursor: changes.cursor)
         switch request {
-        case .changes(let cursor): (reply.changedScopes, reply.cursor) = changes.changes(after: cursor ?? changes.settledCursor)
+        case .changes(let cursor):
+            (reply.changedScopes, reply.cursor) = changes.changes(after: cursor ?? changes.settledCursor)
         case .settle(let cursor): changes.settle(at: cursor)
-        case .read(let start, let isPortable, let sequence): return try await definitionReader.read(start, isPortable: isPortable, atLeast: sequence)
-        case .readReference(let start, let isPortable): return try await definitionReader.readReference(start, isPortable: isPortable)
-        case .change(let scope, let cursor): reply.changedScopes = changes.hasChanged(scope, after: cursor) ? [scope] : []
+        case .read(let start, let isPortable, let sequence):
+            return try await definitionReader.read(start, isPortable: isPortable, atLeast: sequence)
+        case .readReference(let start, let isPortable):
+            return try await definitionReader.readReference(start, isPortable: isPortable)
+        case .change(let scope, let cursor):
+            reply.changedScopes = changes.hasChanged(scope, after: cursor) ? [scope] : []
         case .store(let definitions):
             let members: Set<NodeID> = Set(context.membership.memberSet.members.map(\.id))
-            storeDifferences(knownDifferences.ofTables.union(definitions.ofDefinitions, of: members.union(definitions.nodes)))
+            storeDifferences(
+                knownDifferences.ofTables.union(definitions.ofDefinitions, of: members.union(definitions.nodes))
+            )
         }
         return reply
     }
 
     /// The `health` message that lists the tables known to differ, or nil if there are none.
-    package var differencesMessage: String? { knownDifferences.healthMessage(of: Set(context.membership.memberSet.members.map(\.id))) }
+    package var differencesMessage: String? {
+        knownDifferences.healthMessage(of: Set(context.membership.memberSet.members.map(\.id)))
+    }
 
     /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.
     package func startRun(_ scope: VerifyScope, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
@@ -155,7 +173,8 @@ package import Telemetry
         run.cancel()
     }
 
-    /// Returns a worker for this node's part in a verification, or nil if the node is taking part in another one or is stopping.
+    /// Returns a worker for this node's part in a verification, or nil if the node is taking part in another one or is
+    /// stopping.
     package func acquireWorker(isBackground: Bool) -> VerifyWorker? {
         if !isBackground { endBackgroundWork() }
         guard worker == nil, !context.isStopping else { return nil }
@@ -175,7 +194,9 @@ package import Telemetry
 
     package var statusFields: [StatusField] {
         var fields = (progressText ?? lastRunSummary).map { [StatusField("verify", $0)] } ?? []
-        if worker != nil, currentRun == nil { fields.append(StatusField("verify.read_by", "another node, which compares this one with the master")) }
+        if worker != nil, currentRun == nil {
+            fields.append(StatusField("verify.read_by", "another node, which compares this one with the master"))
+        }
         guard !context.isWitness else { return fields }
         return fields + [StatusField("verify.last", lastResultText), StatusField("verify.next", nextRunText)]
     }

@@ -34,26 +34,41 @@ package struct VerifyOutcome {
     package var isClean: Bool { error == nil && lineCount(.differs) + lineCount(.unverified) == 0 }
 
     package var tableRows: [[String?]] {
-        lines.sorted { a, b in (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node) }.map { line in
+        lines.sorted { a, b in
+            (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node)
+        }.map { line in
             [
-                line.name?.database, line.name.flatMap { DefinitionName(entry: $0)?.description ?? $0.table }, "\(line.node)",
-                line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
+                line.name?.database, line.name.flatMap { DefinitionName(entry: $0)?.description ?? $0.table },
+                "\(line.node)", line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
             ]
         }
     }
 
-    /// Returns the known differences updated with this result. Entries for nodes and tables that were not compared are unchanged.
+    /// Returns the known differences updated with this result. Entries for nodes and tables that were not compared are
+    /// unchanged.
     ///
     /// - Parameter isInScope: whether the verification was to compare the table, if it exists.
-    package func addingDifferences(to before: KnownDifferences, master: NodeID, isInScope: (TableName) -> Bool) -> KnownDifferences {
+    package func addingDifferences(to before: KnownDifferences, master: NodeID, isInScope: (TableName) -> Bool)
+        -> KnownDifferences
+    {
         var known = before
         let unverified = lines.filter { $0.state == .unverified }
         known.replaceEntries(
             { old in
-                // A line for the master means that the run broke off. An entry for the master is settled only by all of its slaves.
+                // A line for the master means that the run broke off. An entry for the master is settled only by all of
+                // its slaves.
                 isInScope(old.name)
-                    && !unverified.contains { ($0.node == old.node || $0.node == master || old.node == master) && ($0.name ?? old.name) == old.name }
-            }, found: Set(lines.filter { $0.state == .differs }.compactMap { line in line.name.map { KnownDifferences.Difference(line.node, $0) } }))
+                    && !unverified.contains {
+                        ($0.node == old.node || $0.node == master || old.node == master)
+                            && ($0.name ?? old.name) == old.name
+                    }
+            },
+            found: Set(
+                lines.filter { $0.state == .differs }.compactMap { line in
+                    line.name.map { KnownDifferences.Difference(line.node, $0) }
+                }
+            )
+        )
         return known
     }
 
@@ -61,7 +76,9 @@ package struct VerifyOutcome {
     package var summary: String {
         if let error { return "not done: \(error.messageText)" }
         let nodes = Set(lines.map(\.node)).count
-        let counts = [State.same, .differs, .skipped, .unverified].filter { lineCount($0) > 0 }.map { "\(lineCount($0)) \($0.rawValue)" }
+        let counts = [State.same, .differs, .skipped, .unverified].filter { lineCount($0) > 0 }.map {
+            "\(lineCount($0)) \($0.rawValue)"
+        }
         return "done at \(position): \(counts.joined(separator: ", ")) on \(nodes) node\(nodes == 1 ? "" : "s")"
     }
 }

@@ -7,17 +7,19 @@ import PeerTransport
 import Replication
 import TableChecksums
 
-/// Another node that takes part in a verification. It has its own connection, authenticated with the cluster secret if one is set.
+/// Another node that takes part in a verification. It has its own connection, authenticated with the cluster secret if
+/// one is set.
 @LoopActor final class VerifyPeer: VerifyParticipant {
     private static let connectTimeoutMs = 3000
     /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.
     private static func responseTimeoutMs(_ request: VerifyRequest) -> Int {
         switch request {
-        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows,
-            .definitions:
+        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt,
+            .endSnapshot, .findBoundary, .listRows, .definitions:
             (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
         case .storeDifferences, .beginInBackground, .storeResult, .includeHistory: connectTimeoutMs
-        case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
+        case .checksum(_, let range):
+            ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
         }
     }
 
@@ -40,7 +42,9 @@ import TableChecksums
         let greeting = OneShotResult<Void>()
         self.pendingHandshake = greeting
         do throws(Digests.RandomSourceError) {
-            channel = try PeerChannel(context, id, at: target, connectMs: Self.connectTimeoutMs) { [weak self] in self?.handleChannelEvent($0) }
+            channel = try PeerChannel(context, id, at: target, connectMs: Self.connectTimeoutMs) { [weak self] in
+                self?.handleChannelEvent($0)
+            }
         } catch {
             throw .nodeLost("\(error)")
         }
@@ -56,7 +60,9 @@ import TableChecksums
         let answer = OneShotResult<VerifyReply>()
         pendingReply = answer
         let limit = Self.responseTimeoutMs(request)
-        let timer = context.loop.after(milliseconds: limit) { [weak self] in self?.fail("it did not answer in \(limit) ms") }
+        let timer = context.loop.after(milliseconds: limit) { [weak self] in
+            self?.fail("it did not answer in \(limit) ms")
+        }
         defer { context.loop.cancel(timer) }
         channel.sendRequest(.verify(request))
         return try await answer.value()
@@ -67,7 +73,8 @@ import TableChecksums
         case .ready: pendingHandshake?.resolve(.success(()))
         case .answered(.verify(let reply)): pendingReply?.resolve(.success(reply))
         // Release 0.3.0 answers with this text.
-        case .answered(.verifyFailed(.failed("this version does not know that request"))): pendingReply?.resolve(.failure(.unknownRequest))
+        case .answered(.verifyFailed(.failed("this version does not know that request"))):
+            pendingReply?.resolve(.failure(.unknownRequest))
         case .answered(.verifyFailed(let error)): pendingReply?.resolve(.failure(error))
         case .answered: pendingReply?.resolve(.failure(.unknownRequest))
         case .snapshot: break  // Snapshots are requested only over a separate connection.

@@ -5,7 +5,8 @@ import NodeCore
 import NodeLogging
 import TableChecksums
 
-/// A verification that this node coordinates. Compares each node's tables with the master's, chunk by chunk, in snapshots at one GTID.
+/// A verification that this node coordinates. Compares each node's tables with the master's, chunk by chunk, in
+/// snapshots at one GTID.
 @LoopActor package final class VerifyRun {
     /// The maximum number of tables and databases in one run.
     private static let tableCountMax = 100_000
@@ -44,24 +45,35 @@ import TableChecksums
     /// The table at which a later run would continue, and whether a table or node before it was left uncompared.
     var progress: (next: TableName, hasGaps: Bool)? {
         unfinishedTables?.min().map {
-            ($0, outcome.lineCount(.unverified) > 0 || snapshots.dropReasonByNode.keys.contains { $0 != snapshots.masterID })
+            (
+                $0,
+                outcome.lineCount(.unverified) > 0
+                    || snapshots.dropReasonByNode.keys.contains { $0 != snapshots.masterID }
+            )
         }
     }
 
     package func begin(_ done: @escaping @LoopActor (VerifyOutcome) -> Void) {
         self.completion = done
-        context.log.notice("verifying", ["scope": [scope.database, scope.table].compactMap { $0 }.joined(separator: ".")])
+        context.log.notice(
+            "verifying",
+            ["scope": [scope.database, scope.table].compactMap { $0 }.joined(separator: ".")]
+        )
         Task {
             await compareAllTables()
             for (id, why) in snapshots.dropReasonByNode {
-                outcome.lines.append(VerifyOutcome.Line(name: nil, node: id, rows: nil, state: .unverified, detail: why))
+                outcome.lines.append(
+                    VerifyOutcome.Line(name: nil, node: id, rows: nil, state: .unverified, detail: why)
+                )
             }
             outcome.position = snapshots.position
             if self.completion != nil, outcome.error == nil {
                 await publishDifferences(isInScope: selection.contains)
                 if case .requested(.all) = selection {
                     _ = await snapshots.sendToAll(
-                        [snapshots.masterID], .storeResult(summary: outcome.summary, isComplete: outcome.lineCount(.unverified) == 0))
+                        [snapshots.masterID],
+                        .storeResult(summary: outcome.summary, isComplete: outcome.lineCount(.unverified) == 0)
+                    )
                 }
             }
             finish()
@@ -89,23 +101,38 @@ import TableChecksums
         var known: KnownDifferences = verifier.knownDifferences
         known.replaceEntries(
             { [definitionResults] old in
-                DefinitionName(entry: old.name).map { name in definitionResults[old.node, default: []].contains { $0.settles(name) } } ?? false
-            }, found: [])
-        verifier.storeDifferences(outcome.addingDifferences(to: known, master: snapshots.masterID, isInScope: isInScope))
+                DefinitionName(entry: old.name).map { name in
+                    definitionResults[old.node, default: []].contains { $0.settles(name) }
+                } ?? false
+            },
+            found: []
+        )
+        verifier.storeDifferences(
+            outcome.addingDifferences(to: known, master: snapshots.masterID, isInScope: isInScope)
+        )
         _ = await snapshots.sendToAll(
-            ([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id }, .storeDifferences(verifier.knownDifferences))
+            ([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id },
+            .storeDifferences(verifier.knownDifferences)
+        )
     }
 
     private func finish() {
         snapshots.close()
         guard let completion else { return }
         self.completion = nil
-        context.log.logAndAudit("verified", ["result": outcome.summary, "took_ms": "\(EventLoop.nowMs() - startedAtMs)"], isUnprivileged: true)
+        context.log.logAndAudit(
+            "verified",
+            ["result": outcome.summary, "took_ms": "\(EventLoop.nowMs() - startedAtMs)"],
+            isUnprivileged: true
+        )
         completion(outcome)
     }
 
     package var progressText: String {
-        "running: \(finishedTableCount) of \(totalTableCount) tables and databases, at \(currentTableName), \(comparedRows) rows compared, \(outcome.lineCount(.differs)) differences"
+        """
+        running: \(finishedTableCount) of \(totalTableCount) tables and databases, at \(currentTableName), \
+        \(comparedRows) rows compared, \(outcome.lineCount(.differs)) differences
+        """
     }
 
     // MARK: All tables
@@ -132,7 +159,8 @@ import TableChecksums
             if outcome.lines.isEmpty, snapshots.dropReasonByNode.isEmpty {
                 outcome.error = ReplyError(.verifyFailed, error.explanation)
             } else {
-                snapshots.dropReasonByNode[snapshots.masterID] = "the remaining tables were not compared: \(error.explanation)"
+                snapshots.dropReasonByNode[snapshots.masterID] =
+                    "the remaining tables were not compared: \(error.explanation)"
             }
         }
     }
@@ -146,7 +174,10 @@ import TableChecksums
             repeat {
                 let reply: VerifyReply
                 do throws(VerifyError) {
-                    reply = try await snapshots.sendRequest(id, .listTables(database: scope.database, table: scope.table, after: after))
+                    reply = try await snapshots.sendRequest(
+                        id,
+                        .listTables(database: scope.database, table: scope.table, after: after)
+                    )
                 } catch {
                     if id == snapshots.masterID { throw error }
                     snapshots.dropParticipant(id, error.explanation)
@@ -191,17 +222,22 @@ import TableChecksums
             }
             if again.count == retryCount, completion != nil { unfinishedTables?.remove(name) }
             // A long run must not keep a difference to itself until it ends.
-            if outcome.lines[lineCount...].contains(where: { $0.state == .differs }) { await publishDifferences { _ in false } }
+            if outcome.lines[lineCount...].contains(where: { $0.state == .differs }) {
+                await publishDifferences { _ in false }
+            }
         }
         return again
     }
 
-    /// An operator's run rests for as long as the nodes worked, up to one second. A scheduled run rests as `verify.loadPercent` says.
+    /// An operator's run rests for as long as the nodes worked, up to one second. A scheduled run rests as
+    /// `verify.loadPercent` says.
     private func rest(afterWorkSince beganMs: Int) async {
         let workMs: Int = EventLoop.nowMs() - beganMs
         let percent: Int = context.settings.verify.loadPercent
         await snapshots.sleep(
-            milliseconds: selection.isBackground ? VerifyPlanner.restMs(afterWorkMs: workMs, loadPercent: percent) : min(workMs, 1000))
+            milliseconds: selection.isBackground
+                ? VerifyPlanner.restMs(afterWorkMs: workMs, loadPercent: percent) : min(workMs, 1000)
+        )
     }
 
     private func logProgress() {
@@ -211,8 +247,16 @@ import TableChecksums
         context.log.notice("verify", ["progress": progressText])
     }
 
-    private func recordResult(_ name: TableName, _ nodes: [NodeID], _ rows: Int?, _ state: VerifyOutcome.State, _ detail: String?) {
-        for id in nodes { outcome.lines.append(VerifyOutcome.Line(name: name, node: id, rows: rows, state: state, detail: detail)) }
+    private func recordResult(
+        _ name: TableName,
+        _ nodes: [NodeID],
+        _ rows: Int?,
+        _ state: VerifyOutcome.State,
+        _ detail: String?
+    ) {
+        for id in nodes {
+            outcome.lines.append(VerifyOutcome.Line(name: name, node: id, rows: rows, state: state, detail: detail))
+        }
     }
 
     // MARK: Other definitions
@@ -221,15 +265,22 @@ import TableChecksums
     private func compareDefinitions(with id: NodeID) async {
         guard let comparison = snapshots.definitionComparison(with: id) else { return }
         do throws(VerifyError) {
-            let results: [DefinitionComparison.Result] = try await comparison.compareAll(selection.definitionScopes, pause: snapshots.sleep)
+            let results: [DefinitionComparison.Result] = try await comparison.compareAll(
+                selection.definitionScopes,
+                pause: snapshots.sleep
+            )
             for result in results {
                 definitionResults[id, default: []].append(result)
                 for (name, detail) in result.differences { recordResult(name.entry, [id], nil, .differs, detail) }
-                for name in result.unsettled { recordResult(name.entry, [id], nil, .unverified, "its definition keeps changing") }
+                for name in result.unsettled {
+                    recordResult(name.entry, [id], nil, .unverified, "its definition keeps changing")
+                }
             }
         } catch {
             // A node of an older release compares only tables.
-            if error != .unknownRequest { snapshots.dropParticipant(id, "its routines or accounts: \(error.explanation)") }
+            if error != .unknownRequest {
+                snapshots.dropParticipant(id, "its routines or accounts: \(error.explanation)")
+            }
         }
     }
 
@@ -240,13 +291,23 @@ import TableChecksums
         let beganMs: Int = EventLoop.nowMs()
         var definitions = try await SchemaComparison.read(name, snapshots)
         if selection.isBackground { await rest(afterWorkSince: beganMs) }
-        if !definitions.differenceByNode.isEmpty { definitions = try await SchemaComparison.confirmDifference(name, snapshots) }
+        if !definitions.differenceByNode.isEmpty {
+            definitions = try await SchemaComparison.confirmDifference(name, snapshots)
+        }
         guard let shape = definitions.masterSchema else {
-            recordResult(name, Array(definitions.differenceByNode.keys), nil, .differs, "it is here, and not on the master")
+            recordResult(
+                name,
+                Array(definitions.differenceByNode.keys),
+                nil,
+                .differs,
+                "it is here, and not on the master"
+            )
             return true
         }
         let same = definitions.matchingNodes
-        var lines: [(NodeID, Int?, VerifyOutcome.State, String?)] = definitions.differenceByNode.map { ($0, nil, .differs, $1) }
+        var lines: [(NodeID, Int?, VerifyOutcome.State, String?)] = definitions.differenceByNode.map {
+            ($0, nil, .differs, $1)
+        }
         lines += definitions.readErrorByNode.map { ($0, nil, .unverified, $1) }
         switch shape.comparisonMode {
         case .definitionOnly: lines += same.map { ($0, nil, .same, nil) }
@@ -254,9 +315,13 @@ import TableChecksums
         case .rows(let isKeyed):
             let (comparison, failed) = try await comparedRows(of: name, same, isKeyed: isKeyed)
             let equal: [NodeID] = same.filter { failed[$0] == nil && comparison.differencesByNode[$0] == nil }
-            let otherHistory: Set<NodeID> = shape.kind == .versioned ? try await compareHistory(of: name, equal, isKeyed: isKeyed) : []
-            // The first time that a table differs, compare it again in a new snapshot to rule out a transient difference.
-            if !comparison.differencesByNode.isEmpty || !otherHistory.isEmpty, tablesToRecheck.insert(name).inserted { return false }
+            let otherHistory: Set<NodeID> =
+                shape.kind == .versioned ? try await compareHistory(of: name, equal, isKeyed: isKeyed) : []
+            // The first time that a table differs, compare it again in a new snapshot to rule out a transient
+            // difference.
+            if !comparison.differencesByNode.isEmpty || !otherHistory.isEmpty, tablesToRecheck.insert(name).inserted {
+                return false
+            }
             for id in same {
                 if let why = failed[id] {
                     lines.append((id, comparison.rowsCompared, .unverified, why))
@@ -270,12 +335,21 @@ import TableChecksums
             }
         }
         // Skip nodes that have dropped out. Each of them gets a single result line at the end of the run.
-        for (id, rows, state, detail) in lines where snapshots.slaveIDs.contains(id) { recordResult(name, [id], rows, state, detail) }
+        for (id, rows, state, detail) in lines where snapshots.slaveIDs.contains(id) {
+            recordResult(name, [id], rows, state, detail)
+        }
         return true
     }
 
-    private func comparedRows(of name: TableName, _ nodes: [NodeID], isKeyed: Bool) async throws(VerifyError) -> (TableComparison, [NodeID: String]) {
-        var comparison = TableComparison(reference: snapshots.masterID, others: nodes, isKeyed: isKeyed, size: chunkSize)
+    private func comparedRows(of name: TableName, _ nodes: [NodeID], isKeyed: Bool) async throws(VerifyError) -> (
+        TableComparison, [NodeID: String]
+    ) {
+        var comparison = TableComparison(
+            reference: snapshots.masterID,
+            others: nodes,
+            isKeyed: isKeyed,
+            size: chunkSize
+        )
         var failed: [NodeID: String] = [:]
         var action = comparison.firstAction()
         while completion != nil {
@@ -283,16 +357,34 @@ import TableChecksums
             let asked = comparison.rowsCompared
             switch action {
             case .findBoundary(let range, let row, let id):
-                let replies = try await collectReplies(name, .findBoundary(table: name, range: range, row: row), [id], &comparison, &failed)
+                let replies = try await collectReplies(
+                    name,
+                    .findBoundary(table: name, range: range, row: row),
+                    [id],
+                    &comparison,
+                    &failed
+                )
                 // If the node did not respond, there is no boundary key, so the range is not split.
                 action = comparison.receiveBoundary(at: replies[id]?.boundaryKey)
             case .checksum(let range, let ids):
-                let replies = try await collectReplies(name, .checksum(table: name, range: range), ids, &comparison, &failed)
+                let replies = try await collectReplies(
+                    name,
+                    .checksum(table: name, range: range),
+                    ids,
+                    &comparison,
+                    &failed
+                )
                 action = comparison.receiveChecksums(replies.compactMapValues(\.checksum))
                 comparison.chunkSize.adaptToDuration(milliseconds: EventLoop.nowMs() - began)
                 chunkSize = comparison.chunkSize
             case .listRows(let range, let most, let ids):
-                let replies = try await collectReplies(name, .listRows(table: name, range: range, rowsMax: most), ids, &comparison, &failed)
+                let replies = try await collectReplies(
+                    name,
+                    .listRows(table: name, range: range, rowsMax: most),
+                    ids,
+                    &comparison,
+                    &failed
+                )
                 action = comparison.receiveRowDigests(replies.mapValues(\.rowDigests))
             case .finished: return (comparison, failed)
             }
@@ -304,19 +396,30 @@ import TableChecksums
         throw .nodeLost("the verification was cancelled")
     }
 
-    /// Returns the slaves that have other versions of a system-versioned table's rows. A node of release 0.4.0 takes no part.
-    private func compareHistory(of name: TableName, _ slaves: [NodeID], isKeyed: Bool) async throws(VerifyError) -> Set<NodeID> {
+    /// Returns the slaves that have other versions of a system-versioned table's rows. A node of release 0.4.0 takes no
+    /// part.
+    private func compareHistory(of name: TableName, _ slaves: [NodeID], isKeyed: Bool) async throws(VerifyError) -> Set<
+        NodeID
+    > {
         let master: NodeID = snapshots.masterID
-        let able: [NodeID] = await snapshots.sendToAll([master] + slaves, .includeHistory).compactMap { (try? $0.value.get()) == nil ? nil : $0.key }
+        let able: [NodeID] = await snapshots.sendToAll([master] + slaves, .includeHistory).compactMap {
+            (try? $0.value.get()) == nil ? nil : $0.key
+        }
         guard able.contains(master), able.count > 1 else { return [] }
         var different: Set<NodeID> = []
         var start: Key?
         repeat {
             let beganMs: Int = EventLoop.nowMs()
-            let boundary: VerifyRequest = .findBoundary(table: name, range: KeyRange(after: start, through: nil), row: chunkSize.rows)
+            let boundary: VerifyRequest = .findBoundary(
+                table: name,
+                range: KeyRange(after: start, through: nil),
+                row: chunkSize.rows
+            )
             let end: Key? = isKeyed ? try await snapshots.sendRequest(master, boundary).boundaryKey : nil
             let replies: [NodeID: Result<VerifyReply, VerifyError>] = await snapshots.sendToAll(
-                able, .checksum(table: name, range: KeyRange(after: start, through: end)))
+                able,
+                .checksum(table: name, range: KeyRange(after: start, through: end))
+            )
             let expected: RangeChecksum? = try replies[master]?.get().checksum
             for (id, reply) in replies where id != master {
                 do throws(VerifyError) { if try reply.get().checksum != expected { different.insert(id) } } catch {
@@ -336,9 +439,14 @@ import TableChecksums
         do throws(VerifyError) { try await snapshots.openSnapshots() } catch { throw .nodeLost(error.explanation) }
     }
 
-    /// Returns the successful responses. A node that could not read this table is added to `failed` and dropped from the comparison.
+    /// Returns the successful responses. A node that could not read this table is added to `failed` and dropped from
+    /// the comparison.
     private func collectReplies(
-        _ name: TableName, _ request: VerifyRequest, _ nodes: [NodeID], _ comparison: inout TableComparison, _ failed: inout [NodeID: String]
+        _ name: TableName,
+        _ request: VerifyRequest,
+        _ nodes: [NodeID],
+        _ comparison: inout TableComparison,
+        _ failed: inout [NodeID: String]
     ) async throws(VerifyError) -> [NodeID: VerifyReply] {
         var found: [NodeID: VerifyReply] = [:]
         for (id, result) in await snapshots.sendToAll(nodes, request) {

@@ -17,13 +17,15 @@ enum VerifySelection {
     var definitionScopes: [DefinitionScope] {
         if case .recheck = self { return [] }
         let kinds: [DefinitionScope.Kind] = scope.table == nil ? [.triggers, .routines, .events] : [.triggers]
-        return kinds.map { DefinitionScope($0, database: scope.database, name: scope.table) } + (scope.database == nil ? [.accounts] : [])
+        return kinds.map { DefinitionScope($0, database: scope.database, name: scope.table) }
+            + (scope.database == nil ? [.accounts] : [])
     }
 
     func contains(_ name: TableName) -> Bool {
         guard DefinitionName(entry: name) == nil else { return false }
         return switch self {
-        case .requested(let scope): (scope.database ?? name.database) == name.database && (scope.table == nil || scope.table == name.table)
+        case .requested(let scope):
+            (scope.database ?? name.database) == name.database && (scope.table == nil || scope.table == name.table)
         case .scheduled(let first): first.map { name >= $0 } ?? true
         case .recheck(let names): names.contains(name)
         }

@@ -4,7 +4,8 @@ import NodeConfig
 import NodeCore
 import TableChecksums
 
-/// The nodes that take part in a verification. Keeps a consistent snapshot (an InnoDB read view) open on each of them at the same GTID.
+/// The nodes that take part in a verification. Keeps a consistent snapshot (an InnoDB read view) open on each of them
+/// at the same GTID.
 @LoopActor final class VerifySnapshots {
     private static let snapshotAttemptsMax = 10
     private static let backgroundLifetimeMsMax: Int = 60_000
@@ -30,9 +31,11 @@ import TableChecksums
         masterID = context.id
     }
 
-    /// Whether the snapshot is too old and must be renewed. An open snapshot makes the database retain old versions of all changed rows.
+    /// Whether the snapshot is too old and must be renewed. An open snapshot makes the database retain old versions of
+    /// all changed rows.
     var isSnapshotExpired: Bool {
-        EventLoop.nowMs() - snapshotOpenedAtMs > min(context.settings.verify.readViewLifetimeMs, isBackground ? Self.backgroundLifetimeMsMax : .max)
+        EventLoop.nowMs() - snapshotOpenedAtMs
+            > min(context.settings.verify.readViewLifetimeMs, isBackground ? Self.backgroundLifetimeMsMax : .max)
     }
 
     // MARK: Participants
@@ -130,7 +133,9 @@ import TableChecksums
             (
                 id,
                 Task { () async -> Result<VerifyReply, VerifyError> in
-                    do throws(VerifyError) { return .success(try await self.sendRequest(id, request)) } catch { return .failure(error) }
+                    do throws(VerifyError) { return .success(try await self.sendRequest(id, request)) } catch {
+                        return .failure(error)
+                    }
                 }
             )
         }
@@ -149,11 +154,13 @@ import TableChecksums
 
     // MARK: Snapshots
 
-    /// Opens a snapshot at the same log position on every node. First the slaves pause, and the master opens its snapshot at or after
-    /// their positions. Then each slave applies up to exactly the master's position, opens its snapshot and resumes.
+    /// Opens a snapshot at the same log position on every node. First the slaves pause, and the master opens its
+    /// snapshot at or after their positions. Then each slave applies up to exactly the master's position, opens its
+    /// snapshot and resumes.
     package func openSnapshots() async throws(VerifyError) {
         _ = await sendToAll([masterID] + slaveIDs, .endSnapshot)
-        // Let the master rotate a large binlog file before any slave pauses, because finding a position in a large file is slow.
+        // Let the master rotate a large binlog file before any slave pauses, because finding a position in a large file
+        // is slow.
         _ = try await sendRequest(masterID, .prepareSnapshot)
         var waiting = slaveIDs
         for _ in 0..<Self.snapshotAttemptsMax {
@@ -179,7 +186,8 @@ import TableChecksums
             position = found
             snapshotOpenedAtMs = EventLoop.nowMs()
             if waiting.isEmpty { return }
-            // A slave missed the position. Retry with all slaves, even those that succeeded, because all need the same position.
+            // A slave missed the position. Retry with all slaves, even those that succeeded, because all need the same
+            // position.
             waiting = slaveIDs
         }
         for id in waiting { dropParticipant(id, VerifyError.positionMissed.explanation) }

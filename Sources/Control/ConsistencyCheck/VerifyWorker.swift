@@ -31,7 +31,8 @@ extension VerifyParticipant {
     /// The time allowed for a slave to reach the snapshot position.
     private static let catchUpTimeoutMs = 60_000
     private static let schemaWaitTimeoutMs = 10_000
-    /// A binlog file above this size is rotated before a snapshot, because finding a position in it would take too long.
+    /// A binlog file above this size is rotated before a snapshot, because finding a position in it would take too
+    /// long.
     private static let binlogBytesMax = 64 << 20
     private static let definitionBytesMax = 200_000
     private static let savepointSQL = "SAVEPOINT verify"
@@ -59,26 +60,45 @@ extension VerifyParticipant {
     package func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
         guard !isClosed else { throw .nodeLost("its part in the verification was cancelled") }
         switch request {
-        case .listNodes: return VerifyReply(rows: verifier.delegate.nodes().filter { $0.role != .witness }.map { ["\($0.id)", $0.address] })
+        case .listNodes:
+            return VerifyReply(
+                rows: verifier.delegate.nodes().filter { $0.role != .witness }.map { ["\($0.id)", $0.address] }
+            )
         case .prepareSnapshot: return try await rotateBinlogIfLarge()
         case .listTables(let database, let table, let after):
             // The pages are requested in order.
-            if after == nil { unlistedTables = try await query([SchemaQueries.selectTableNames(database: database, table: table)])[0].rows[...] }
-            guard let rest = unlistedTables else { throw .failed("the list of its tables was interrupted; run the command again") }
+            if after == nil {
+                unlistedTables = try await query([SchemaQueries.selectTableNames(database: database, table: table)])[0]
+                    .rows[...]
+            }
+            guard let rest = unlistedTables else {
+                throw .failed("the list of its tables was interrupted; run the command again")
+            }
             unlistedTables = rest.dropFirst(SchemaQueries.namesPerPage)
             return VerifyReply(rows: Array(rest.prefix(SchemaQueries.namesPerPage)))
         case .readSchema(let name, let sequence): return try await readSchema(name, atLeast: sequence)
         case .pauseApplying:
             guard let hold = verifier.delegate.applyPause else { throw .failed("it is not a slave") }
-            return VerifyReply(rows: [[String(hold.begin(milliseconds: isBackground ? Self.backgroundPauseTimeoutMs : Self.applyPauseTimeoutMs))]])
+            return VerifyReply(rows: [
+                [
+                    String(
+                        hold.begin(
+                            milliseconds: isBackground ? Self.backgroundPauseTimeoutMs : Self.applyPauseTimeoutMs
+                        )
+                    )
+                ]
+            ])
         case .snapshot(let sequence): return try await openSnapshot(atLeast: sequence)
         case .snapshotAt(let sequence): return try await openSnapshot(at: sequence)
         case .endSnapshot:
             try await endSnapshot()
             return .empty
-        case .findBoundary(let name, let range, let row): return try await runChecksumQuery(name) { $0.selectBoundaryKey(range, row: row) }
-        case .checksum(let name, let range): return try await runChecksumQuery(name) { $0.selectChecksum(range, isInBackground: isBackground) }
-        case .listRows(let name, let range, let rows): return try await runChecksumQuery(name) { $0.selectRowDigests(range, rowsMax: rows) }
+        case .findBoundary(let name, let range, let row):
+            return try await runChecksumQuery(name) { $0.selectBoundaryKey(range, row: row) }
+        case .checksum(let name, let range):
+            return try await runChecksumQuery(name) { $0.selectChecksum(range, isInBackground: isBackground) }
+        case .listRows(let name, let range, let rows):
+            return try await runChecksumQuery(name) { $0.selectRowDigests(range, rowsMax: rows) }
         case .storeDifferences(let known):
             verifier.storeDifferences(known)
             return .empty
@@ -116,8 +136,11 @@ extension VerifyParticipant {
             return connection
         }
         guard var target = context.adminTarget else { throw .nodeLost("its database is down") }
-        // Turn binary logging off, so that ROLLBACK TO SAVEPOINT releases a table's metadata lock before the snapshot ends.
-        target.setupStatements += ChecksumSQL.sessionSetupSQL + ["SET SESSION sql_log_bin=0"] + (isBackground ? [ChecksumSQL.backgroundSetupSQL] : [])
+        // Turn binary logging off, so that ROLLBACK TO SAVEPOINT releases a table's metadata lock before the snapshot
+        // ends.
+        target.setupStatements +=
+            ChecksumSQL.sessionSetupSQL + ["SET SESSION sql_log_bin=0"]
+            + (isBackground ? [ChecksumSQL.backgroundSetupSQL] : [])
         let answer = OneShotResult<Bool>()
         MariaDBConnection.open(context.loop, target) { [self] result in
             switch result {
@@ -155,11 +178,17 @@ extension VerifyParticipant {
     private static func verifyError(_ error: DatabaseError, _ isBackground: Bool) -> VerifyError {
         if error.lostConnection { return .nodeLost("its database: \(error)") }
         switch error.number {
-        // These errors indicate concurrent DDL: the table was altered, dropped or locked, or an object that it needs is missing.
+        // These errors indicate concurrent DDL: the table was altered, dropped or locked, or an object that it needs is
+        // missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .schemaChanged(error.messageText)
         case 1969 where isBackground: return .readTooLong
         case 1969:
-            return .failed("a read took longer than \(ChecksumSQL.chunkTimeoutSeconds) s, a whole table \(ChecksumSQL.wholeTableTimeoutSeconds) s")
+            return .failed(
+                """
+                a read took longer than \(ChecksumSQL.chunkTimeoutSeconds) s, a whole table \
+                \(ChecksumSQL.wholeTableTimeoutSeconds) s
+                """
+            )
         default: return .failed(ServerMessageRedactor.withoutValues("\(error)"))
         }
     }
@@ -178,9 +207,16 @@ extension VerifyParticipant {
         let answer = OneShotResult<Bool>()
         failPendingRequest = { answer.resolve(.failure(.nodeLost("its part in the verification was cancelled"))) }
         let position = Position(GTID(domain: 0, server: 0, sequence: sequence))
-        positionWait = context.appliedPosition.wait(for: position, milliseconds: milliseconds, on: context.loop) { answer.resolve(.success($0)) }
+        positionWait = context.appliedPosition.wait(for: position, milliseconds: milliseconds, on: context.loop) {
+            answer.resolve(.success($0))
+        }
         guard try await answer.value() else {
-            throw .catchUpTimedOut("it had applied \(context.appliedPosition.value) after \(milliseconds) ms, not yet transaction \(sequence)")
+            throw .catchUpTimedOut(
+                """
+                it had applied \(context.appliedPosition.value) after \(milliseconds) ms, not yet transaction \
+                \(sequence)
+                """
+            )
         }
     }
 
@@ -195,17 +231,20 @@ extension VerifyParticipant {
             let status = try await query([Self.beginSnapshotSQL, "SHOW STATUS LIKE 'binlog_snapshot_%'"])[1]
             hasSnapshot = true
             let values = Dictionary(status.rows.map { (($0[0] ?? "").lowercased(), $0[1] ?? "") }) { first, _ in first }
-            guard let file = values["binlog_snapshot_file"], let offset = values["binlog_snapshot_position"].flatMap({ UInt64($0) }), !file.isEmpty
+            guard let file = values["binlog_snapshot_file"],
+                let offset = values["binlog_snapshot_position"].flatMap({ UInt64($0) }), !file.isEmpty
             else {
                 throw .failed("binary logging is disabled on its database")
             }
             let found = try await query(["SELECT BINLOG_GTID_POS('\(file)', \(offset))", Self.savepointSQL])[0]
-            // The position may be too low or missing, and then the loop retries. A commit can reach a slave just before it is visible on
-            // the master, and BINLOG_GTID_POS fails if the binlog is not yet readable up to the offset.
+            // The position may be too low or missing, and then the loop retries. A commit can reach a slave just before
+            // it is visible on the master, and BINLOG_GTID_POS fails if the binlog is not yet readable up to the
+            // offset.
             let position = found.firstField.flatMap { Position(list: $0) }
             if let position, position.sequence >= sequence { return VerifyReply(rows: [[position.description]]) }
             try await endSnapshot()
-            // BINLOG_GTID_POS keeps failing if the file has an event larger than max_allowed_packet, so rotate after two failures in a row.
+            // BINLOG_GTID_POS keeps failing if the file has an event larger than max_allowed_packet, so rotate after
+            // two failures in a row.
             if position == nil, !isFound, !hasNewFile {
                 try await rotateBinlog()
                 hasNewFile = true
@@ -239,58 +278,96 @@ extension VerifyParticipant {
 
     // MARK: Tables
 
-    private func runChecksumQuery(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyError) -> VerifyReply {
+    private func runChecksumQuery(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyError)
+        -> VerifyReply
+    {
         let shape: TableSchema? = readsHistory ? lastTable?.shape.keyedByFirstColumn : lastTable?.shape
-        guard hasSnapshot, let shape, lastTable?.name == name, let statement = sql(ChecksumSQL(name, shape, withHistory: readsHistory)) else {
+        guard hasSnapshot, let shape, lastTable?.name == name,
+            let statement = sql(ChecksumSQL(name, shape, withHistory: readsHistory))
+        else {
             throw .failed("invalid read request: no open snapshot, or the table or key range does not match")
         }
         return VerifyReply(rows: try await query([statement, Self.releaseTableLockSQL])[0].rows)
     }
 
     private func readSchema(_ name: TableName, atLeast sequence: UInt64) async throws(VerifyError) -> VerifyReply {
-        if sequence > context.appliedPosition.value.sequence { try await waitUntilApplied(sequence, milliseconds: Self.schemaWaitTimeoutMs) }
+        if sequence > context.appliedPosition.value.sequence {
+            try await waitUntilApplied(sequence, milliseconds: Self.schemaWaitTimeoutMs)
+        }
         var shape: TableSchema?
         var periodEnd: String?
         readsHistory = false
         do throws(VerifyError) {
-            if name.table == nil { shape = try await readDatabaseSchema(name) } else { (shape, periodEnd) = try await readTableSchema(name) }
+            if name.table == nil {
+                shape = try await readDatabaseSchema(name)
+            } else {
+                (shape, periodEnd) = try await readTableSchema(name)
+            }
         } catch .schemaChanged {
             // A table that is dropped during the query is reported as missing.
             shape = nil
         }
         // Other clusters have one series, and may have nodes of release 0.3.0, which read the column itself.
         if context.database.server?.files?.origin.hasLateEndOfTime != false { periodEnd = nil }
-        lastTable = shape.map { (name, $0.replacing { $0.name == periodEnd && $0.type == "timestamp" ? $0.asEndOfTime : $0 }) }
+        lastTable = shape.map {
+            (name, $0.replacing { $0.name == periodEnd && $0.type == "timestamp" ? $0.asEndOfTime : $0 })
+        }
         // A slave's binlog may lack most transactions.
-        let positions = try await query(["SELECT @@GLOBAL.gtid_binlog_pos, @@GLOBAL.gtid_slave_pos"])[0].rows.first ?? []
+        let positions =
+            try await query(["SELECT @@GLOBAL.gtid_binlog_pos, @@GLOBAL.gtid_slave_pos"])[0].rows.first ?? []
         let isSlave = verifier.delegate.applyPause != nil
-        return VerifyReply(shape, sequence: positions.prefix(isSlave ? 2 : 1).compactMap { Position(list: $0 ?? "")?.sequence }.max() ?? 0)
+        return VerifyReply(
+            shape,
+            sequence: positions.prefix(isSlave ? 2 : 1).compactMap { Position(list: $0 ?? "")?.sequence }.max() ?? 0
+        )
     }
 
     private func readDatabaseSchema(_ name: TableName) async throws(VerifyError) -> TableSchema? {
         TableSchema(
-            kind: .database, definition: try await query([SchemaQueries.showCreate(name, .database)])[0].rows.first?.last.flatMap { $0 } ?? "")
+            kind: .database,
+            definition: try await query([SchemaQueries.showCreate(name, .database)])[0].rows.first?.last.flatMap { $0 }
+                ?? ""
+        )
     }
 
     private func readTableSchema(_ name: TableName) async throws(VerifyError) -> (TableSchema?, periodEnd: String?) {
-        let described: TableQuery = TableQuery(ObjectName(database: name.database, name: name.table ?? ""), [.columns, .indexes, .indexTypes])
-        let found = try await query([SchemaQueries.showCreate(name, .table)] + described.statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
+        let described: TableQuery = TableQuery(
+            ObjectName(database: name.database, name: name.table ?? ""),
+            [.columns, .indexes, .indexTypes]
+        )
+        let found = try await query(
+            [SchemaQueries.showCreate(name, .table)] + described.statements
+                + (hasSnapshot ? [Self.releaseTableLockSQL] : [])
+        )
         guard let table = described.tables(in: found[1...described.statements.count].map(\.rows)).first,
             let kind = TableSchema.Kind(rawValue: table.type)
         else { return (nil, nil) }
         var definition = Self.firstRowField(found[0], 1)
-        if kind == .sequence { definition = Self.firstRowField(try await query([SchemaQueries.showCreate(name, kind)])[0], 1) }
+        if kind == .sequence {
+            definition = Self.firstRowField(try await query([SchemaQueries.showCreate(name, kind)])[0], 1)
+        }
         guard definition.utf8.count <= Self.definitionBytesMax else {
             throw .failed("its definition is longer than \(Self.definitionBytesMax) bytes")
         }
         let columns: [ColumnSchema] = table.columns.map {
             let isText: Bool = !$0.characterSet.isEmpty
-            return ColumnSchema(name: $0.name, type: $0.type, characterSet: isText ? $0.characterSet : nil, collation: isText ? $0.collation : nil)
+            return ColumnSchema(
+                name: $0.name,
+                type: $0.type,
+                characterSet: isText ? $0.characterSet : nil,
+                collation: isText ? $0.collation : nil
+            )
         }
         let (index, key) = Self.chunkingIndex(table.indexes, columns)
         let schema: TableSchema = TableSchema(
-            kind: kind, definition: TemporaryIndex.removed(from: SchemaQueries.withoutAutoIncrement(definition)), engine: table.engine,
-            isTransactional: table.isTransactional, columns: columns, index: index, key: key)
+            kind: kind,
+            definition: TemporaryIndex.removed(from: SchemaQueries.withoutAutoIncrement(definition)),
+            engine: table.engine,
+            isTransactional: table.isTransactional,
+            columns: columns,
+            index: index,
+            key: key
+        )
         return (schema, table.columns.first { $0.generation == "ROW END" }?.name)
     }
 
@@ -299,9 +376,13 @@ extension VerifyParticipant {
     }
 
     /// Returns the first unique index whose columns are all suitable for chunking.
-    private static func chunkingIndex(_ indexes: [TableDescription.Index], _ columns: [ColumnSchema]) -> (String, [ColumnSchema]) {
+    private static func chunkingIndex(_ indexes: [TableDescription.Index], _ columns: [ColumnSchema]) -> (
+        String, [ColumnSchema]
+    ) {
         for index in indexes where index.identifiesRows && !index.hasPrefix && index.type == "BTREE" {
-            let key: [ColumnSchema] = index.columns.compactMap { name in columns.first { $0.name == name && $0.isUsableAsChunkKey } }
+            let key: [ColumnSchema] = index.columns.compactMap { name in
+                columns.first { $0.name == name && $0.isUsableAsChunkKey }
+            }
             if key.count == index.columns.count { return (index.name, key) }
         }
         return ("", [])

@@ -33,7 +33,9 @@ package final class CommandConnection {
         package fileprivate(set) var rows: [[String?]] = []
 
         /// Returns a field, or a value from a table of names and values.
-        package subscript(name: String) -> String? { fields.first { $0.name == name }?.value ?? rows.first { $0.first == name }?.last ?? nil }
+        package subscript(name: String) -> String? {
+            fields.first { $0.name == name }?.value ?? rows.first { $0.first == name }?.last ?? nil
+        }
     }
 
     package static let defaultTimeoutMs: Int = 10_000
@@ -43,7 +45,9 @@ package final class CommandConnection {
     private var reader: ReplyReader = ReplyReader(lineBytesMax: CommandConnection.replyBytesMax)
 
     private init(_ endpoint: NodeEndpoint, _ tls: ConsoleTLS?) throws(Failure) {
-        do throws(NodeConnection.Failure) { connection = try NodeConnection.open(endpoint, tls) } catch { throw .unreachable(error.reason) }
+        do throws(NodeConnection.Failure) { connection = try NodeConnection.open(endpoint, tls) } catch {
+            throw .unreachable(error.reason)
+        }
     }
 
     package static func open(_ access: NodeAccess) throws(Failure) -> CommandConnection {
@@ -53,7 +57,9 @@ package final class CommandConnection {
     }
 
     private static func connect(_ access: NodeAccess) throws(Failure) -> CommandConnection {
-        guard access.tls == nil, case .address(let address) = access.endpoint else { return try CommandConnection(access.endpoint, access.tls) }
+        guard access.tls == nil, case .address(let address) = access.endpoint else {
+            return try CommandConnection(access.endpoint, access.tls)
+        }
         let plain = try CommandConnection(access.endpoint, nil)
         do throws(Failure) { try plain.request(".ping") } catch {
             guard case .refused(.authRequired, _) = error else { throw error }
@@ -66,12 +72,15 @@ package final class CommandConnection {
     package var peerCertificateHash: [UInt8]? { connection.peerCertificateHash }
 
     /// After `unreachable`, the connection is unusable.
-    @discardableResult package func request(_ line: String, timeoutMs: Int = defaultTimeoutMs) throws(Failure) -> Reply {
+    @discardableResult package func request(_ line: String, timeoutMs: Int = defaultTimeoutMs) throws(Failure) -> Reply
+    {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
         var reply = Reply()
         var receivedBytes = 0
         let deadline = ContinuousClock.now + .milliseconds(timeoutMs)
-        do throws(NodeConnection.Failure) { try connection.send(Array((line + "\n").utf8)) } catch { throw .unreachable(error.reason) }
+        do throws(NodeConnection.Failure) { try connection.send(Array((line + "\n").utf8)) } catch {
+            throw .unreachable(error.reason)
+        }
         while receivedBytes <= Self.replyBytesMax {
             let event: ReplyEvent?
             do { event = try reader.next() } catch { throw .unreachable("the server there is not a ddbnode node") }
@@ -85,7 +94,9 @@ package final class CommandConnection {
             case .columns: break
             case nil:
                 let leftMs = Int32(clamping: Int(ContinuousClock.now.duration(to: deadline) / .milliseconds(1)))
-                guard leftMs > 0, connection.isReadable(within: leftMs) else { throw .unreachable("no answer in \(timeoutMs / 1000) s") }
+                guard leftMs > 0, connection.isReadable(within: leftMs) else {
+                    throw .unreachable("no answer in \(timeoutMs / 1000) s")
+                }
                 do throws(NodeConnection.Failure) {
                     _ = try connection.receiveOnce { bytes in
                         reader.append(bytes)

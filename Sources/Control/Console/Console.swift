@@ -3,7 +3,8 @@ import Dispatch
 import Glibc
 import TextProtocol
 
-/// Runs an interactive or scripted console session. Blocks the calling thread. Installs no signal handler if it runs inside a node.
+/// Runs an interactive or scripted console session. Blocks the calling thread. Installs no signal handler if it runs
+/// inside a node.
 ///
 /// Returns the exit code: 0 on success, or 1 if a statement failed or the node was unreachable.
 package func runConsole(_ options: ConsoleOptions) -> Int32 {
@@ -44,7 +45,9 @@ struct Console {
 
     mutating func run() -> Int32 {
         guard connect() else { return 1 }
-        if let database = options.database { runStatement(Array("USE \(Quoting.identifier(database))".utf8), format: .tsv) }
+        if let database = options.database {
+            runStatement(Array("USE \(Quoting.identifier(database))".utf8), format: .tsv)
+        }
         if isInteractive {
             if options.runsInsideNode { runInteractive() } else { withInterruptHandler { $0.runInteractive() } }
         } else if options.statements.isEmpty {
@@ -53,7 +56,8 @@ struct Console {
         } else {
             for (index, script) in options.statements.enumerated() where !shouldExit {
                 scriptName = "-e argument \(index + 1)"
-                for line in Array(script.utf8).split(separator: 0x0A, omittingEmptySubsequences: false) where !shouldExit {
+                for line in Array(script.utf8).split(separator: 0x0A, omittingEmptySubsequences: false)
+                where !shouldExit {
                     splitter.feed(line.last == 0x0D ? line.dropLast() : line)
                     runPieces()
                 }
@@ -65,7 +69,9 @@ struct Console {
     }
 
     /// Whether an error has ended the sourced file. In interactive mode, that does not end the console.
-    private var hasSourceFailed: Bool { sourceDepth > 0 && failureCount > failureCountBeforeSource && !options.continuesAfterError }
+    private var hasSourceFailed: Bool {
+        sourceDepth > 0 && failureCount > failureCountBeforeSource && !options.continuesAfterError
+    }
 
     /// The location of the current statement or command, or nil at the prompt.
     private var location: String? { scriptName.map { "at line \(splitter.pieceLineNumber) of \($0)" } }
@@ -77,7 +83,12 @@ struct Console {
                 splitter.feed(line)
                 runPieces()
             case .tooLong:
-                printError("a line of the input is longer than \(LineInput.lineBytesMax >> 20) MiB; it and the remaining input were not run")
+                printError(
+                    """
+                    a line of the input is longer than \(LineInput.lineBytesMax >> 20) MiB; it and the remaining input \
+                    were not run
+                    """
+                )
                 failureCount += 1
                 if sourceDepth == 0 { shouldExit = true }
                 return
@@ -88,11 +99,14 @@ struct Console {
         }
     }
 
-    /// Runs the statements in a file, with a separate splitter so that pending input is unaffected. Only the delimiter is shared.
+    /// Runs the statements in a file, with a separate splitter so that pending input is unaffected. Only the delimiter
+    /// is shared.
     private mutating func runSourceFile(_ path: String) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0, sourceDepth < Self.sourceDepthMax else {
-            let why = descriptor < 0 ? String(cString: strerror(errno)) : "source commands are already nested \(Self.sourceDepthMax) deep"
+            let why =
+                descriptor < 0
+                ? String(cString: strerror(errno)) : "source commands are already nested \(Self.sourceDepthMax) deep"
             if descriptor >= 0 { close(descriptor) }
             recordFailure()
             return printErrorWithLocation("\(path) can't be run: \(why)")
@@ -108,7 +122,9 @@ struct Console {
         sourceDepth += 1
         runScript(from: LineInput(descriptor))
         sourceDepth -= 1
-        if failureCount > failureCountBeforeSource, !options.continuesAfterError { printError("the rest of \(path) was not run") }
+        if failureCount > failureCountBeforeSource, !options.continuesAfterError {
+            printError("the rest of \(path) was not run")
+        }
         let delimiter = splitter.delimiter
         splitter = outer
         scriptName = outerName
@@ -122,7 +138,10 @@ struct Console {
         while !shouldExit {
             // Refresh the role shown in the prompt, because the master may have changed.
             if !splitter.isInStatement, session != nil { refreshRole() }
-            switch editor.readLine(prompt: splitter.isInStatement ? "    -> " : "\(promptRole)> ", continues: splitter.isInStatement) {
+            switch editor.readLine(
+                prompt: splitter.isInStatement ? "    -> " : "\(promptRole)> ",
+                continues: splitter.isInStatement
+            ) {
             case .typed(let text):
                 // A statement recalled from the history may have several lines.
                 for line in text.split(separator: 0x0A, omittingEmptySubsequences: false) {
@@ -138,16 +157,23 @@ struct Console {
         }
     }
 
-    /// Waits for Enter and then reconnects. The node keeps running in this terminal, so anything else that is typed is read and discarded.
+    /// Waits for Enter and then reconnects. The node keeps running in this terminal, so anything else that is typed is
+    /// read and discarded.
     private mutating func waitAndReopen() -> Bool {
         session = nil
         splitter.discardStatement()
-        printError("The console is closed, but the node is still running. Press Enter to reopen the console, or Ctrl-C to stop the node.")
+        printError(
+            """
+            The console is closed, but the node is still running. Press Enter to reopen the console, or Ctrl-C to stop \
+            the node.
+            """
+        )
         var byte: UInt8 = 0
         while true {
             let count = read(inputDescriptor, &byte, 1)
             if count == 1, byte == 0x0A { break }
-            // A read of 0 bytes means either Ctrl-D or a closed terminal. `tcgetattr` fails only if the terminal is closed.
+            // A read of 0 bytes means either Ctrl-D or a closed terminal. `tcgetattr` fails only if the terminal is
+            // closed.
             var terminal = termios()
             if count == 0, tcgetattr(inputDescriptor, &terminal) != 0 { return false }
             if count < 0, errno != EINTR { return false }
@@ -155,7 +181,8 @@ struct Console {
         return connect()
     }
 
-    /// Runs `body` with a Ctrl-C handler that cancels the running statement or the current line, or closes the console on an empty line.
+    /// Runs `body` with a Ctrl-C handler that cancels the running statement or the current line, or closes the console
+    /// on an empty line.
     private mutating func withInterruptHandler(_ body: (inout Console) -> Void) {
         signal(SIGINT, SIG_IGN)
         let interrupts = DispatchSource.makeSignalSource(signal: SIGINT, queue: .global())
@@ -167,12 +194,14 @@ struct Console {
     }
 
     private func printGreeting() {
-        standardOutput.write("Connected to \(options.endpoint), which is \(promptRole == "node" ? "a node" : "the cluster's \(promptRole)" ). ")
+        let kind: String = promptRole == "node" ? "a node" : "the cluster's \(promptRole)"
+        standardOutput.write("Connected to \(options.endpoint), which is \(kind). ")
         standardOutput.write("A statement ends with ; or \\G, .help lists the commands.\n")
         standardOutput.write(
             options.runsInsideNode
                 ? "Ctrl-C clears the line, or stops the node if the line is empty.\n"
-                : "Ctrl-C ends a statement, or clears the line; Ctrl-D or \\q closes the console.\n")
+                : "Ctrl-C ends a statement, or clears the line; Ctrl-D or \\q closes the console.\n"
+        )
         standardOutput.flush()
     }
 
@@ -198,12 +227,15 @@ extension Console {
             case .source(let path): runSourceFile(path)
             case .tooLong:
                 recordFailure()
-                printErrorWithLocation("a statement is longer than \(splitter.statementBytesMax >> 20) MiB; it was not run")
+                printErrorWithLocation(
+                    "a statement is longer than \(splitter.statementBytesMax >> 20) MiB; it was not run"
+                )
             case .ignored(let message): printErrorWithLocation(message)
             case .refused(let message):
                 recordFailure()
                 printErrorWithLocation(message)
-            case .statement(let text, let vertical): runStatement(text, format: vertical && format != .json ? .vertical : format)
+            case .statement(let text, let vertical):
+                runStatement(text, format: vertical && format != .json ? .vertical : format)
             case .command(let text): runCommand(text)
             }
         }
@@ -242,7 +274,12 @@ extension Console {
     private mutating func setFormat(_ name: String) {
         guard let chosen = OutputFormat(rawValue: name) else {
             recordFailure()
-            return printError("the console's formats are \(OutputFormat.allCases.map(\.rawValue).joined(separator: ", ")); write: .format table")
+            return printError(
+                """
+                the console's formats are \(OutputFormat.allCases.map(\.rawValue).joined(separator: ", ")); write: \
+                .format table
+                """
+            )
         }
         format = chosen
         if case .lost(let reason)? = session?.setJSON(chosen == .json) { handleConnectionLoss(reason) }
@@ -264,10 +301,18 @@ extension Console {
         guard let session else { return false }
         var outcome = NodeSession.Outcome.succeeded
         let isCancelled = PromptLine.shared.runCancellable(cancel: session.interruptHandler) {
-            outcome = self.session?.run(request, format: format, location: location, out: standardOutput, errors: standardError) ?? outcome
+            outcome =
+                self.session?.run(
+                    request,
+                    format: format,
+                    location: location,
+                    out: standardOutput,
+                    errors: standardError
+                ) ?? outcome
         }
         switch outcome {
-        case .succeeded: if request[...].lowercasedFirstWord == "use", !request.contains(0x0A) { lastUseStatement = request }
+        case .succeeded:
+            if request[...].lowercasedFirstWord == "use", !request.contains(0x0A) { lastUseStatement = request }
         case .failed:
             recordFailure()
             // A JSON reply is copied unchanged, so the location needs a line of its own.
@@ -333,7 +378,12 @@ extension Console {
             session = nil
             shouldExit = true
             failureCount += 1
-            printError("\(options.endpoint) rejected the login of \(user): \(Self.errorMessage(of: reply) ?? "it gave no reason")")
+            printError(
+                """
+                \(options.endpoint) rejected the login of \(user): \
+                \(Self.errorMessage(of: reply) ?? "it gave no reason")
+                """
+            )
         case nil: handleConnectionLoss("the node closed it")
         }
         return false
@@ -369,7 +419,12 @@ extension Console {
     }
 
     private func reportNewSession() {
-        printError("reconnected with a new session: the previous session's transactions, variables, locks and temporary tables are lost")
+        printError(
+            """
+            reconnected with a new session: the previous session's transactions, variables, locks and temporary tables \
+            are lost
+            """
+        )
     }
 }
 

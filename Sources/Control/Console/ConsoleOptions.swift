@@ -2,7 +2,8 @@ package import ClusterModel
 
 package struct ConsoleOptions: Sendable {
     package var endpoint: NodeEndpoint
-    /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from standard input.
+    /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from
+    /// standard input.
     package var statements: [String]
     /// The output format. If nil, it is `table` on a terminal and `tsv` otherwise.
     package var format: OutputFormat?
@@ -22,8 +23,13 @@ package struct ConsoleOptions: Sendable {
     package var runsInsideNode: Bool
 
     package init(
-        place: NodeEndpoint, statements: [String] = [], format: OutputFormat? = nil, user: String? = nil, password: String? = nil,
-        goesOn: Bool = false, insideNode: Bool = false
+        place: NodeEndpoint,
+        statements: [String] = [],
+        format: OutputFormat? = nil,
+        user: String? = nil,
+        password: String? = nil,
+        goesOn: Bool = false,
+        insideNode: Bool = false
     ) {
         self.endpoint = place
         self.statements = statements

@@ -45,7 +45,8 @@ struct DisplayText: Equatable {
         width += 1
     }
 
-    /// Returns the escape for a character that would move the cursor or change the text direction, or nil for any other.
+    /// Returns the escape for a character that would move the cursor or change the text direction, or nil for any
+    /// other.
     private static func escape(of scalar: Unicode.Scalar) -> String? {
         switch scalar.value {
         case 0: "\\0"
@@ -58,12 +59,14 @@ struct DisplayText: Equatable {
         }
     }
 
-    /// Returns a character's width in terminal columns. The double-width ranges approximate Unicode's EastAsianWidth.txt.
+    /// Returns a character's width in terminal columns. The double-width ranges approximate Unicode's
+    /// EastAsianWidth.txt.
     static func width(of scalar: Unicode.Scalar) -> Int {
         switch scalar.value {
         case 0..<0x300: return 1
-        case 0x1100...0x115F, 0x2E80...0x303E, 0x3041...0x4DBF, 0x4E00...0xA4CF, 0xA960...0xA97C, 0xAC00...0xD7A3, 0xF900...0xFAFF,
-            0xFE30...0xFE6F, 0xFF00...0xFF60, 0xFFE0...0xFFE6, 0x1F300...0x1F64F, 0x1F680...0x1F6FF, 0x1F900...0x1F9FF, 0x20000...0x3FFFD:
+        case 0x1100...0x115F, 0x2E80...0x303E, 0x3041...0x4DBF, 0x4E00...0xA4CF, 0xA960...0xA97C, 0xAC00...0xD7A3,
+            0xF900...0xFAFF, 0xFE30...0xFE6F, 0xFF00...0xFF60, 0xFFE0...0xFFE6, 0x1F300...0x1F64F, 0x1F680...0x1F6FF,
+            0x1F900...0x1F9FF, 0x20000...0x3FFFD:
             return 2
         default: break
         }

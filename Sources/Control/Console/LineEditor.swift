@@ -22,7 +22,9 @@ struct LineEditor {
         if let historyPath { read_history(historyPath) }
     }
 
-    func readLine(prompt: String, continues: Bool) -> PromptLine.Line { PromptLine.shared.read(prompt: prompt, continues: continues) }
+    func readLine(prompt: String, continues: Bool) -> PromptLine.Line {
+        PromptLine.shared.read(prompt: prompt, continues: continues)
+    }
 
     /// Adds a statement to the history and saves the history file, unless the statement may contain a password.
     func addToHistory(_ statement: [UInt8]) {
@@ -57,7 +59,9 @@ private func restoreTerminalAtExit() {
 // This is global because libedit fetches the candidates through a C callback. Only the editor's thread accesses it.
 nonisolated(unsafe) private var completionCandidates: [String] = []
 
-private func completeWord(_ word: UnsafePointer<CChar>?, _ start: Int32, _ end: Int32) -> UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>? {
+private func completeWord(_ word: UnsafePointer<CChar>?, _ start: Int32, _ end: Int32) -> UnsafeMutablePointer<
+    UnsafeMutablePointer<CChar>?
+>? {
     // Disable the fallback to file name completion.
     rl_attempted_completion_over = 1
     guard let word else { return nil }

@@ -56,7 +56,9 @@ final class NodeConnection {
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?
         let code = getaddrinfo(address.host, String(address.port), &hints, &list)
-        guard code == 0 else { throw Failure("cannot resolve \(address.host) (\(String(cString: gai_strerror(code))))") }
+        guard code == 0 else {
+            throw Failure("cannot resolve \(address.host) (\(String(cString: gai_strerror(code))))")
+        }
         defer { freeaddrinfo(list) }
         var failure = Failure("the host has no address")
         var next = list
@@ -81,7 +83,9 @@ final class NodeConnection {
         guard Glibc.connect(descriptor, info.ai_addr, info.ai_addrlen) == 0 else {
             let code = errno
             Glibc.close(descriptor)
-            return .failure(code == EINPROGRESS ? Failure("no answer in \(connectTimeoutSeconds) s") : Failure(code: code))
+            return .failure(
+                code == EINPROGRESS ? Failure("no answer in \(connectTimeoutSeconds) s") : Failure(code: code)
+            )
         }
         setSendTimeout(descriptor, seconds: 0)
         return .success(descriptor)
@@ -146,7 +150,9 @@ final class NodeConnection {
             return true
         }
         let opened: BlockingTransport.DecryptionResult
-        do throws(TransportError) { opened = try transport.decrypt(receiveBuffer[..<count]) } catch { throw Failure(error) }
+        do throws(TransportError) { opened = try transport.decrypt(receiveBuffer[..<count]) } catch {
+            throw Failure(error)
+        }
         if !opened.replyRecords.isEmpty { try writeToSocket(opened.replyRecords) }
         guard !opened.plaintext.isEmpty else {
             if opened.isEndOfStream { throw Failure("the node closed it") }
@@ -162,11 +168,14 @@ final class NodeConnection {
         return poll(&watched, 1, milliseconds) > 0
     }
 
-    /// Reads data that arrived between requests, which a node sends only before it closes. Returns nil if the connection is open and idle.
+    /// Reads data that arrived between requests, which a node sends only before it closes. Returns nil if the
+    /// connection is open and idle.
     func unsolicitedData() -> [UInt8]? {
         var words: [UInt8] = []
         while words.count < 4096 {
-            let count = receiveBuffer.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT)) }
+            let count = receiveBuffer.withUnsafeMutableBytes {
+                recv(descriptor, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT))
+            }
             if count > 0 {
                 do throws(Failure) { _ = try open(count) { words.append(contentsOf: $0) } } catch { return words }
                 errno = 0

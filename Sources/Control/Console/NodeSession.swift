@@ -11,7 +11,8 @@ struct NodeSession {
         case lost(String)
     }
 
-    /// The maximum length of a reply line, which holds one row. It exceeds MariaDB's default limit on the size of a value.
+    /// The maximum length of a reply line, which holds one row. It exceeds MariaDB's default limit on the size of a
+    /// value.
     private static let lineBytesMax = 256 << 20
 
     private let connection: NodeConnection
@@ -39,13 +40,16 @@ struct NodeSession {
     }
 
     /// Sends a statement or command and prints its reply in `format`.
-    mutating func run(_ request: [UInt8], format: OutputFormat, location: String?, out: Output, errors: Output) -> Outcome {
+    mutating func run(_ request: [UInt8], format: OutputFormat, location: String?, out: Output, errors: Output)
+        -> Outcome
+    {
         var printer = ReplyPrinter(format, out: out, errors: errors, location: location)
         let clock = ContinuousClock()
         let start = clock.now
         do {
             try connection.send(Self.framedBytes(of: request))
-            return repliesInJSON ? try copyJSONReply(to: out) : try receiveResponse { printer.show($0, after: clock.now - start) }
+            return repliesInJSON
+                ? try copyJSONReply(to: out) : try receiveResponse { printer.show($0, after: clock.now - start) }
         } catch {
             out.flush()
             return .lost(error.reason)
@@ -55,7 +59,8 @@ struct NodeSession {
     /// Sends an internal command and returns its reply without printing it. Returns nil if the connection failed.
     mutating func sendCommand(_ command: String) -> ReplyEvent? {
         var reply: ReplyEvent?
-        guard (try? connection.send(Array("\(command)\n".utf8))) != nil, (try? receiveResponse { reply = $0 }) != nil else { return nil }
+        guard (try? connection.send(Array("\(command)\n".utf8))) != nil, (try? receiveResponse { reply = $0 }) != nil
+        else { return nil }
         return reply
     }
 
@@ -119,7 +124,8 @@ struct NodeSession {
     private static func explanation(for error: ReplyReadError) -> String {
         switch error {
         case .lineTooLong: "a row is longer than \(lineBytesMax >> 20) MiB, the console's limit"
-        case .unintelligible(let head): "the server is not a ddbnode node: it sent '\(String(decoding: DisplayText(head).bytes, as: UTF8.self))'"
+        case .unintelligible(let head):
+            "the server is not a ddbnode node: it sent '\(String(decoding: DisplayText(head).bytes, as: UTF8.self))'"
         }
     }
 

@@ -4,7 +4,8 @@ import Synchronization
 
 /// Manages the input line at the prompt. Prints other terminal output above the line and handles Ctrl-C.
 ///
-/// libedit reads its keys through this class on the console's thread. Other threads only update the shared state and wake that thread.
+/// libedit reads its keys through this class on the console's thread. Other threads only update the shared state and
+/// wake that thread.
 package final class PromptLine: Sendable {
     /// The single instance, because a process has only one terminal.
     package static let shared = PromptLine()
@@ -40,7 +41,9 @@ package final class PromptLine: Sendable {
     /// Queues lines for printing above the prompt. Returns false if no prompt is open or the queue is full.
     package func printAbovePrompt(_ lines: [UInt8]) -> Bool {
         let isTaken = state.withLock { state in
-            guard state.isOpen, state.queuedOutput.count + lines.count <= Self.queuedOutputBytesMax else { return false }
+            guard state.isOpen, state.queuedOutput.count + lines.count <= Self.queuedOutputBytesMax else {
+                return false
+            }
             state.queuedOutput += lines
             return true
         }
@@ -77,7 +80,8 @@ package final class PromptLine: Sendable {
 
     // MARK: The console's thread
 
-    /// Installs the key reader. Call before any other libedit function, because libedit checks for a custom reader only once.
+    /// Installs the key reader. Call before any other libedit function, because libedit checks for a custom reader only
+    /// once.
     static func installKeyReader() { rl_getc_function = { _ in PromptLine.shared.nextKey() } }
 
     /// The result of reading a line.
@@ -116,8 +120,13 @@ package final class PromptLine: Sendable {
     /// Returns the next key as a Unicode code point, or -1 at the end of input.
     private func nextKey() -> Int32 {
         while true {
-            if let key = state.withLock({ $0.injectedKeys.isEmpty ? nil : $0.injectedKeys.removeFirst() }) { return key }
-            var watched = [pollfd(fd: 0, events: Int16(POLLIN), revents: 0), pollfd(fd: wakeUpPipe.reading, events: Int16(POLLIN), revents: 0)]
+            if let key = state.withLock({ $0.injectedKeys.isEmpty ? nil : $0.injectedKeys.removeFirst() }) {
+                return key
+            }
+            var watched = [
+                pollfd(fd: 0, events: Int16(POLLIN), revents: 0),
+                pollfd(fd: wakeUpPipe.reading, events: Int16(POLLIN), revents: 0),
+            ]
             guard poll(&watched, 2, -1) >= 0 || errno == EINTR else { return -1 }
             if watched[1].revents != 0 { handleWakeUp() } else if watched[0].revents != 0 { return readTypedKey() }
         }
@@ -128,7 +137,8 @@ package final class PromptLine: Sendable {
         while Glibc.read(wakeUpPipe.reading, &bytes, bytes.count) > 0 {}
         let above = state.withLock { state in
             defer { state.queuedOutput = [] }
-            // To cancel the typed line, inject Ctrl-U, which clears it regardless of the cursor position, and then Enter.
+            // To cancel the typed line, inject Ctrl-U, which clears it regardless of the cursor position, and then
+            // Enter.
             if state.isInterrupted { state.injectedKeys = [0x15, 0x0A] }
             return state.queuedOutput
         }

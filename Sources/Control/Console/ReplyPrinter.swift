@@ -42,7 +42,9 @@ struct ReplyPrinter {
             let explanation = pairs.all.map { $0.value.isEmpty ? $0.key : "\($0.key)=\($0.value)" }
             return standardOutput.write((["OK"] + explanation).joined(separator: " ") + "\n")
         }
-        var parts = ["\(QuantityFormat.pluralized(affected, "row", "rows")) affected (\(QuantityFormat.secondsText(elapsed)))"]
+        var parts = [
+            "\(QuantityFormat.pluralized(affected, "row", "rows")) affected (\(QuantityFormat.secondsText(elapsed)))"
+        ]
         if let id = pairs["insert_id"], id != "0" { parts.append("insert id \(id)") }
         parts += warningCountText(pairs)
         if let gtid = pairs["gtid"] { parts.append("gtid \(gtid)") }
@@ -96,9 +98,14 @@ struct ReplyPrinter {
     private func showResultSummary(_ pairs: ReplyPairs, _ elapsed: Duration) {
         guard isHumanReadable else { return }
         let count = rowCount == 0 ? "empty set" : "\(QuantityFormat.pluralized(String(rowCount), "row", "rows")) in set"
-        standardOutput.write((["\(count) (\(QuantityFormat.secondsText(elapsed)))"] + warningCountText(pairs)).joined(separator: ", ") + "\n")
+        standardOutput.write(
+            (["\(count) (\(QuantityFormat.secondsText(elapsed)))"] + warningCountText(pairs)).joined(separator: ", ")
+                + "\n"
+        )
         if table?.hasTruncatedValue == true {
-            standardOutput.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n")
+            standardOutput.write(
+                "values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n"
+            )
         }
         standardOutput.write("\n")
     }
@@ -119,7 +126,9 @@ struct ReplyPrinter {
 }
 
 enum QuantityFormat {
-    static func pluralized(_ number: String, _ one: String, _ many: String) -> String { "\(number) \(number == "1" ? one : many)" }
+    static func pluralized(_ number: String, _ one: String, _ many: String) -> String {
+        "\(number) \(number == "1" ? one : many)"
+    }
 
     /// Formats a duration in seconds, with three decimal places.
     static func secondsText(_ duration: Duration) -> String {

@@ -1,6 +1,8 @@
-/// The text before a delimiter. With a custom delimiter it may contain several statements, which the node accepts only one at a time.
+/// The text before a delimiter. With a custom delimiter it may contain several statements, which the node accepts only
+/// one at a time.
 struct StatementBatch {
-    /// The text between two semicolons that are outside quotes and comments. A compound statement consists of several segments.
+    /// The text between two semicolons that are outside quotes and comments. A compound statement consists of several
+    /// segments.
     struct Segment {
         let lineNumber: Int
         let startOffset: Int
@@ -13,7 +15,8 @@ struct StatementBatch {
     var segments: ArraySlice<Segment>
     let isVertical: Bool
 
-    /// Removes and returns the first statement. If its end cannot be determined, returns all remaining text, so that the node reports the error.
+    /// Removes and returns the first statement. If its end cannot be determined, returns all remaining text, so that
+    /// the node reports the error.
     mutating func removeStatement(in dialect: SQLDialect) -> (text: [UInt8], lineNumber: Int)? {
         guard let first = segments.first else { return nil }
         let count = segmentCountOfFirstStatement(in: dialect)

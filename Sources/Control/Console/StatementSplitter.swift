@@ -1,7 +1,7 @@
 /// Splits interactive or script input into statements and commands.
 ///
-/// Follows the mariadb client's rules for quotes, comments, `DELIMITER` and the commands `\G`, `\g`, `\c` and `\q`. Returns one piece at a time,
-/// because a statement may change the dialect of the text that follows it.
+/// Follows the mariadb client's rules for quotes, comments, `DELIMITER` and the commands `\G`, `\g`, `\c` and `\q`.
+/// Returns one piece at a time, because a statement may change the dialect of the text that follows it.
 struct StatementSplitter {
     enum Piece: Equatable {
         case statement([UInt8], vertical: Bool)
@@ -38,7 +38,8 @@ struct StatementSplitter {
     private var segments: [StatementBatch.Segment] = []
     private var statement: [UInt8] = []
     private var scanState = ScanState.plain
-    /// Whether the scan is inside an executable comment (`/*! … */`), where quotes and comments are recognized but delimiters are not.
+    /// Whether the scan is inside an executable comment (`/*! … */`), where quotes and comments are recognized but
+    /// delimiters are not.
     private var isInExecutableComment = false
     /// Whether the statement contains anything other than whitespace and comments.
     private var hasContent: Bool { !segments.isEmpty }
@@ -61,11 +62,14 @@ struct StatementSplitter {
     mutating func feed(_ line: some Sequence<UInt8>) {
         currentLine = Array(line)
         lineNumber += 1
-        if lineNumber == 1, currentLine.starts(with: Self.byteOrderMark) { currentLine.removeFirst(Self.byteOrderMark.count) }
+        if lineNumber == 1, currentLine.starts(with: Self.byteOrderMark) {
+            currentLine.removeFirst(Self.byteOrderMark.count)
+        }
         scanOffset = 0
     }
 
-    /// Marks the end of a script, so that `next` returns the final statement, which may lack its delimiter. Line numbers then restart.
+    /// Marks the end of a script, so that `next` returns the final statement, which may lack its delimiter. Line
+    /// numbers then restart.
     mutating func endInput() { hasInputEnded = true }
 
     /// Returns the next complete piece, or nil if more input is needed.
@@ -90,7 +94,8 @@ struct StatementSplitter {
 
     mutating func discardStatement() { resetStatement() }
 
-    /// Discards the remaining statements before the last delimiter, as the server does after an error in a multi-statement request.
+    /// Discards the remaining statements before the last delimiter, as the server does after an error in a
+    /// multi-statement request.
     mutating func discardBatch() { batch = nil }
 
     private mutating func nextBatchStatement() -> Piece? {
@@ -103,7 +108,8 @@ struct StatementSplitter {
         return .statement(first.text, vertical: isVertical)
     }
 
-    /// Scans until a piece or batch is complete, and returns the offset after it. Returns nil if the line has been consumed.
+    /// Scans until a piece or batch is complete, and returns the offset after it. Returns nil if the line has been
+    /// consumed.
     private mutating func scanLine(from start: Int, _ pieces: inout [Piece]) -> Int? {
         let line = currentLine
         if start == 0, !isInStatement {
@@ -128,14 +134,16 @@ struct StatementSplitter {
         return nil
     }
 
-    /// Parses a line that is a complete command by itself. Returns nil for any other line. Applies only between statements.
+    /// Parses a line that is a complete command by itself. Returns nil for any other line. Applies only between
+    /// statements.
     private mutating func parseLineCommand(_ line: [UInt8]) -> [Piece]? {
         let text = line.trimmed
         if text.first == 0x2E {
             return text.lowercasedFirstWord == ".quit" ? [.quit] : [.command(Array(text))]
         }
         let rest = text.drop { !$0.isBlank }.trimmed
-        let argument = rest.suffix(delimiter.count).elementsEqual(delimiter) ? rest.dropLast(delimiter.count).trimmed : rest
+        let argument =
+            rest.suffix(delimiter.count).elementsEqual(delimiter) ? rest.dropLast(delimiter.count).trimmed : rest
         switch text.lowercasedFirstWord {
         // As in the mariadb client, these commands need no delimiter.
         case "help", "help;", "\\h", "?", "\\?": return argument.isEmpty ? [.command(Array(".help".utf8))] : nil
@@ -143,7 +151,9 @@ struct StatementSplitter {
         case "source" where containsDelimiter(argument): return nil
         case "source", "\\.":
             if argument.isEmpty { return nil }
-            return isSandboxed ? [.refused("source is not allowed in sandbox mode")] : [.source(String(decoding: argument, as: UTF8.self))]
+            return isSandboxed
+                ? [.refused("source is not allowed in sandbox mode")]
+                : [.source(String(decoding: argument, as: UTF8.self))]
         case "use", "\\u": return parseUse(argument)
         case "quit", "exit":
             return rest.isEmpty || rest.elementsEqual(delimiter) || rest.elementsEqual(";".utf8) ? [.quit] : nil
@@ -153,10 +163,13 @@ struct StatementSplitter {
         }
     }
 
-    /// Parses the argument of `use`, which is a database name and need not be a valid identifier. Returns nil if the line must be scanned as SQL.
+    /// Parses the argument of `use`, which is a database name and need not be a valid identifier. Returns nil if the
+    /// line must be scanned as SQL.
     private func parseUse(_ argument: ArraySlice<UInt8>) -> [Piece]? {
         guard !containsDelimiter(argument), !argument.contains(0x3B), !argument.contains(0x5C) else { return nil }
-        guard let name = Self.firstArgument(of: argument), !name.contains(0x2F), !name.contains(0x23) else { return nil }
+        guard let name = Self.firstArgument(of: argument), !name.contains(0x2F), !name.contains(0x23) else {
+            return nil
+        }
         var text = Array("USE ".utf8)
         if argument.starts(with: name), name.allSatisfy(\.isIdentifierByte) {
             text += name
@@ -168,26 +181,34 @@ struct StatementSplitter {
         return [.statement(text, vertical: false)]
     }
 
-    /// Parses a `DELIMITER` command that follows a statement or comment on the same line. The current delimiter may terminate it.
+    /// Parses a `DELIMITER` command that follows a statement or comment on the same line. The current delimiter may
+    /// terminate it.
     private mutating func parseInlineDelimiter(_ rest: ArraySlice<UInt8>) -> [Piece]? {
         let text = rest.drop(while: \.isBlank)
         guard text.lowercasedFirstWord == "delimiter" else { return nil }
         guard var argument = Self.firstArgument(of: text.drop { !$0.isBlank }.trimmed) else { return setDelimiter(nil) }
-        if argument.count > delimiter.count, !argument.starts(with: delimiter), argument.suffix(delimiter.count).elementsEqual(delimiter) {
+        if argument.count > delimiter.count, !argument.starts(with: delimiter),
+            argument.suffix(delimiter.count).elementsEqual(delimiter)
+        {
             argument.removeLast(delimiter.count)
         }
         return setDelimiter(argument)
     }
 
     private mutating func setDelimiter(_ argument: [UInt8]?) -> [Piece] {
-        guard let argument else { return [.ignored("DELIMITER needs an argument, such as //; the delimiter is unchanged")] }
+        guard let argument else {
+            return [.ignored("DELIMITER needs an argument, such as //; the delimiter is unchanged")]
+        }
         delimiter = argument
         return []
     }
 
-    private func containsDelimiter(_ text: ArraySlice<UInt8>) -> Bool { text.indices.contains { text[$0...].starts(with: delimiter) } }
+    private func containsDelimiter(_ text: ArraySlice<UInt8>) -> Bool {
+        text.indices.contains { text[$0...].starts(with: delimiter) }
+    }
 
-    /// Returns the first word or quoted string of a client command's arguments, without quotes. Returns nil if it is empty or unterminated.
+    /// Returns the first word or quoted string of a client command's arguments, without quotes. Returns nil if it is
+    /// empty or unterminated.
     private static func firstArgument(of text: ArraySlice<UInt8>) -> [UInt8]? {
         guard let quote = text.first else { return nil }
         guard quote == 0x27 || quote == 0x22 || quote == 0x60 else { return Array(text.prefix { !$0.isBlank }) }
@@ -203,7 +224,8 @@ struct StatementSplitter {
         return nil
     }
 
-    /// Returns how many bytes from `offset` can be copied without changing the scan state, including whole quoted strings. This speeds up dumps.
+    /// Returns how many bytes from `offset` can be copied without changing the scan state, including whole quoted
+    /// strings. This speeds up dumps.
     private func inertByteCount(_ line: [UInt8], _ offset: Int) -> Int {
         guard scanState == .plain else { return 0 }
         let mark = delimiter.first
@@ -225,7 +247,9 @@ struct StatementSplitter {
     }
 
     /// Returns the offset after the closing quote, or nil if the string continues on the next line.
-    private static func endOffset(ofQuoteAt start: Int, _ bytes: UnsafeBufferPointer<UInt8>, in dialect: SQLDialect) -> Int? {
+    private static func endOffset(ofQuoteAt start: Int, _ bytes: UnsafeBufferPointer<UInt8>, in dialect: SQLDialect)
+        -> Int?
+    {
         let quote = bytes[start]
         let hasEscapes = dialect.hasEscapes(inside: quote)
         var next = start + 1
@@ -300,7 +324,8 @@ struct StatementSplitter {
 
     private mutating func scanCommentStart(_ rest: ArraySlice<UInt8>) -> Int {
         let isExecutable = rest.starts(with: "/*!".utf8) || rest.starts(with: "/*M!".utf8)
-        // Dumps start with `/*M!999999\-`, which enables the mariadb client's sandbox mode. No server runs it, so treat it as a plain comment.
+        // Dumps start with `/*M!999999\-`, which enables the mariadb client's sandbox mode. No server runs it, so treat
+        // it as a plain comment.
         let enablesSandbox = rest.starts(with: "/*M!999999\\-".utf8) || rest.starts(with: "/*!999999\\-".utf8)
         if enablesSandbox { isSandboxed = true }
         if isExecutable, !enablesSandbox {
@@ -313,7 +338,8 @@ struct StatementSplitter {
         return rest.startIndex + 2
     }
 
-    /// Runs the backslash command `byte`. Returns whether to ignore the rest of the line, or nil if `byte` is not a command.
+    /// Runs the backslash command `byte`. Returns whether to ignore the rest of the line, or nil if `byte` is not a
+    /// command.
     private mutating func runBackslashCommand(_ byte: UInt8?, _ pieces: inout [Piece]) -> Bool? {
         switch byte {
         case 0x47, 0x67:
@@ -343,7 +369,11 @@ struct StatementSplitter {
     /// Starts a segment unless one is open. Call before appending anything other than whitespace and comments.
     private mutating func recordContent() {
         if let last = segments.last, last.endOffset == nil || isTooLong { return }
-        let segment = StatementBatch.Segment(lineNumber: lineNumber, startOffset: hasContent ? statement.count : 0, endOffset: nil)
+        let segment = StatementBatch.Segment(
+            lineNumber: lineNumber,
+            startOffset: hasContent ? statement.count : 0,
+            endOffset: nil
+        )
         segments.append(segment)
     }
 
@@ -361,7 +391,9 @@ struct StatementSplitter {
         pieceLineNumber = first.lineNumber
         if isTooLong { return .tooLong }
         let text = statement
-        let isClientCommand = ["source", "status", "quit", "exit", "delimiter"].contains(text.trimmed.lowercasedFirstWord)
+        let isClientCommand = ["source", "status", "quit", "exit", "delimiter"].contains(
+            text.trimmed.lowercasedFirstWord
+        )
         if isClientCommand, let pieces = parseLineCommand(text) { return pieces.first }
         batch = StatementBatch(text: text, segments: segments[...], isVertical: vertical)
         return nil

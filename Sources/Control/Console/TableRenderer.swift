@@ -1,6 +1,7 @@
 /// Renders a result set in aligned columns.
 ///
-/// Column widths are computed from the first rows, which are buffered. A wider value in a later row widens only its own line.
+/// Column widths are computed from the first rows, which are buffered. A wider value in a later row widens only its own
+/// line.
 struct TableRenderer {
     static let bufferedRowsMax = 1000
     static let bufferedBytesMax = 8 << 20
@@ -33,7 +34,9 @@ struct TableRenderer {
         guard columnLayouts == nil else { return printRow(of: cells, to: out) }
         bufferedRows.append(cells)
         bufferedBytes += cells.reduce(0) { $0 + $1.text.bytes.count }
-        if bufferedRows.count >= Self.bufferedRowsMax || bufferedBytes >= Self.bufferedBytesMax { printBufferedRows(to: out) }
+        if bufferedRows.count >= Self.bufferedRowsMax || bufferedBytes >= Self.bufferedBytesMax {
+            printBufferedRows(to: out)
+        }
     }
 
     mutating func finish(to out: Output) {
@@ -84,7 +87,9 @@ struct TableRenderer {
 extension [UInt8] {
     /// Whether the bytes are a decimal number, with an optional sign, fraction and exponent.
     fileprivate var looksLikeNumber: Bool {
-        guard count <= 80, let first, first == 0x2D || (0x30...0x39).contains(first), let last, (0x30...0x39).contains(last) else { return false }
+        guard count <= 80, let first, first == 0x2D || (0x30...0x39).contains(first), let last,
+            (0x30...0x39).contains(last)
+        else { return false }
         return Double(String(decoding: self, as: UTF8.self)) != nil
     }
 }

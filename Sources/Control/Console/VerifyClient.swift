@@ -14,7 +14,13 @@ package struct VerifyOptions: Sendable {
     /// The TLS settings, or nil to connect without TLS.
     package var tls: ConsoleTLS?
 
-    package init(place: NodeEndpoint, scope: VerifyScope = .all, format: OutputFormat? = nil, user: String? = nil, password: String = "") {
+    package init(
+        place: NodeEndpoint,
+        scope: VerifyScope = .all,
+        format: OutputFormat? = nil,
+        user: String? = nil,
+        password: String = ""
+    ) {
         self.endpoint = place
         self.scope = scope
         self.format = format
@@ -70,32 +76,45 @@ struct VerifyClient {
     private var verifyCommand: String {
         let names = [options.scope.database, options.scope.table].compactMap { $0 }
         return ([".verify"] + (names.isEmpty ? [] : [names.map(Quoting.identifier).joined(separator: ".")])).joined(
-            separator: " ")
+            separator: " "
+        )
     }
 
     private func openConnection() throws(NodeConnection.Failure) -> NodeConnection {
         let connection = try NodeConnection.open(options.endpoint, options.tls)
         guard let user = options.user else { return connection }
         let reply = try sendRequest(connection, ".auth \(user) \(options.password)")
-        if case .error(let failure)? = reply.first { throw NodeConnection.Failure("\(failure.code): \(Self.displayString(failure.message))") }
+        if case .error(let failure)? = reply.first {
+            throw NodeConnection.Failure("\(failure.code): \(Self.displayString(failure.message))")
+        }
         return connection
     }
 
     // MARK: The result
 
-    private mutating func printResults(_ connection: NodeConnection, _ watcher: NodeConnection?) throws(NodeConnection.Failure) -> VerifyExitCode {
+    private mutating func printResults(_ connection: NodeConnection, _ watcher: NodeConnection?) throws(NodeConnection
+        .Failure) -> VerifyExitCode
+    {
         var reader = ReplyReader(lineBytesMax: Self.lineBytesMax)
-        var printer = ReplyPrinter(options.format ?? (standardOutput.isTerminal ? .table : .tsv), out: standardOutput, errors: standardError)
+        var printer = ReplyPrinter(
+            options.format ?? (standardOutput.isTerminal ? .table : .tsv),
+            out: standardOutput,
+            errors: standardError
+        )
         let clock = ContinuousClock()
         let start = clock.now
         while true {
             while let event = try nextEvent(&reader) {
                 clearProgress()
-                if case .row(let values) = event, values.count > 4 { lineCountByState[values[4].map(Self.displayString) ?? "", default: 0] += 1 }
+                if case .row(let values) = event, values.count > 4 {
+                    lineCountByState[values[4].map(Self.displayString) ?? "", default: 0] += 1
+                }
                 printer.show(event, after: clock.now - start)
                 if event.endsResponse { return summarizeResults(event) }
             }
-            if let watcher { while !connection.isReadable(within: Self.progressIntervalMs) { showProgress(fetchProgress(watcher)) } }
+            if let watcher {
+                while !connection.isReadable(within: Self.progressIntervalMs) { showProgress(fetchProgress(watcher)) }
+            }
             try connection.receive { reader.append($0) }
         }
     }
@@ -113,7 +132,9 @@ struct VerifyClient {
         do { return try reader.next() } catch { throw NodeConnection.Failure("the server is not a ddbnode node") }
     }
 
-    private func sendRequest(_ connection: NodeConnection, _ request: String) throws(NodeConnection.Failure) -> [ReplyEvent] {
+    private func sendRequest(_ connection: NodeConnection, _ request: String) throws(NodeConnection.Failure)
+        -> [ReplyEvent]
+    {
         var reader = ReplyReader(lineBytesMax: Self.lineBytesMax)
         var events: [ReplyEvent] = []
         try connection.send(Array("\(request)\n".utf8))
@@ -126,13 +147,17 @@ struct VerifyClient {
         }
     }
 
-    private static func displayString(_ bytes: [UInt8]) -> String { String(decoding: DisplayText(bytes).bytes, as: UTF8.self) }
+    private static func displayString(_ bytes: [UInt8]) -> String {
+        String(decoding: DisplayText(bytes).bytes, as: UTF8.self)
+    }
 
     // MARK: Progress
 
     private func fetchProgress(_ watcher: NodeConnection) -> String? {
         guard let events = try? sendRequest(watcher, ".status") else { return nil }
-        for case .row(let values) in events where values.first?.map(Self.displayString) == "verify" { return values.last?.map(Self.displayString) }
+        for case .row(let values) in events where values.first?.map(Self.displayString) == "verify" {
+            return values.last?.map(Self.displayString)
+        }
         return nil
     }
 

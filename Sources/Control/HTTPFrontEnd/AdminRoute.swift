@@ -16,12 +16,19 @@ enum AdminRoute: String {
     ///
     /// - Parameter body: empty, or a JSON object of parameters. The query string may carry the same parameters.
     func parse(body: [UInt8], query: [String: String]) throws(ReplyError) -> (command: AdminCommand, leader: NodeID?) {
-        guard var rest = (body.isEmpty ? [:] : JSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
+        guard
+            var rest = (body.isEmpty ? [:] : JSON.members(of: body))?.merging(
+                query,
+                uniquingKeysWith: { first, _ in first }
+            )
+        else {
             throw ReplyError(.badRequest, #"the body is not a JSON object of plain values, such as {"candidate": "2"}"#)
         }
         func node(_ name: String) throws(ReplyError) -> NodeID? {
             guard let text = rest.removeValue(forKey: name) else { return nil }
-            guard let id = NodeID(text) else { throw ReplyError(.badRequest, "\(name) is a node's number; /cluster lists them") }
+            guard let id = NodeID(text) else {
+                throw ReplyError(.badRequest, "\(name) is a node's number; /cluster lists them")
+            }
             return id
         }
         let found: (AdminCommand, NodeID?) =
@@ -32,7 +39,9 @@ enum AdminRoute: String {
             case .restart: (.restart, nil)
             case .reload: (.reload, nil)
             }
-        if let name = rest.keys.min() { throw ReplyError(.badRequest, "\(rawValue) does not know \"\(name.prefix(40))\", so nothing was done") }
+        if let name = rest.keys.min() {
+            throw ReplyError(.badRequest, "\(rawValue) does not know \"\(name.prefix(40))\", so nothing was done")
+        }
         return found
     }
 }

@@ -31,32 +31,49 @@ package struct GatewayRoutes {
 
     private func response(to request: HTTPRequest) -> HTTPResponse {
         guard ["GET", "HEAD", "OPTIONS"].contains(request.method) else {
-            return HTTPResponse(.methodNotAllowed, error: "a gateway allows only GET, HEAD, OPTIONS").addingHeader("Allow", "GET, HEAD, OPTIONS")
+            return HTTPResponse(.methodNotAllowed, error: "a gateway allows only GET, HEAD, OPTIONS").addingHeader(
+                "Allow",
+                "GET, HEAD, OPTIONS"
+            )
         }
         switch request.path {
         case "/liveness": return HTTPResponse(hangProblem == nil ? .ok : .unavailable, state)
         case "/", "/health", "/readiness": return HTTPResponse(problem == nil ? .ok : .unavailable, state)
-        case "/metrics": return HTTPResponse(.ok, type: "text/plain; version=0.0.4; charset=utf-8", body: Array(metrics.utf8))
-        default: return HTTPResponse(.notFound, error: "there is nothing here; a gateway has /health, /readiness, /liveness and /metrics")
+        case "/metrics":
+            return HTTPResponse(.ok, type: "text/plain; version=0.0.4; charset=utf-8", body: Array(metrics.utf8))
+        default:
+            return HTTPResponse(
+                .notFound,
+                error: "there is nothing here; a gateway has /health, /readiness, /liveness and /metrics"
+            )
         }
     }
 
     private var state: JSON {
         .object([
-            ("role", .text("gateway")), ("master", .text(node.masterAddress?.description)), ("clients", .number(clientCount)),
-            ("problem", .text(problem)),
+            ("role", .text("gateway")), ("master", .text(node.masterAddress?.description)),
+            ("clients", .number(clientCount)), ("problem", .text(problem)),
         ])
     }
 
     private var metrics: String {
         var out: PrometheusWriter = PrometheusWriter()
         let labels: [String] = [
-            PrometheusWriter.formatLabel("cluster", node.settings.cluster.name), PrometheusWriter.formatLabel("version", DDBVersion.text),
+            PrometheusWriter.formatLabel("cluster", node.settings.cluster.name),
+            PrometheusWriter.formatLabel("version", DDBVersion.text),
         ]
         out.writeGauges("gateway_info", "The gateway's identity; always 1.", [(labels.joined(separator: ","), 1)])
         out.writeBooleanGauge("gateway_ready", "Whether the gateway has a master and accepts clients.", problem == nil)
-        out.writeGauge("gateway_nodes_reachable", "The addresses at which the gateway hears a node.", node.gateway?.reachableNodeCount)
-        out.writeSessionMetrics(meters.map(\.counters), clientCount: clientCount, clientsMax: node.settings.limits.connectionsMax)
+        out.writeGauge(
+            "gateway_nodes_reachable",
+            "The addresses at which the gateway hears a node.",
+            node.gateway?.reachableNodeCount
+        )
+        out.writeSessionMetrics(
+            meters.map(\.counters),
+            clientCount: clientCount,
+            clientsMax: node.settings.limits.connectionsMax
+        )
         return out.text
     }
 }

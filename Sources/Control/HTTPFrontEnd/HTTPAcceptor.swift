@@ -3,7 +3,8 @@ package import Monitoring
 package import SessionRuntime
 package import SystemIO
 
-/// Accepts HTTP connections. They do not count toward the client connection limit, so a node at that limit still answers health probes.
+/// Accepts HTTP connections. They do not count toward the client connection limit, so a node at that limit still
+/// answers health probes.
 package struct HTTPAcceptor {
     let service: ClientService
     let monitor: Monitor
@@ -15,7 +16,8 @@ package struct HTTPAcceptor {
         self.feed = feed
     }
 
-    /// Listens on this event loop until the process exits. While the loop is busy, new connections wait in the kernel's backlog.
+    /// Listens on this event loop until the process exits. While the loop is busy, new connections wait in the kernel's
+    /// backlog.
     package func listen(_ bound: Listener.BoundSocket) throws(SystemError) {
         try HTTPConnection.listen(bound, service) { HTTPExchange(self, $0, $1).routeRequest() }
     }

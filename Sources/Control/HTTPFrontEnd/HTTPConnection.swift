@@ -32,23 +32,32 @@ final class HTTPConnection: ChannelHandler {
         channel.highWaterBytes = 64 << 10
     }
 
-    static func listen(_ bound: Listener.BoundSocket, _ service: ClientService, perform: @escaping (HTTPConnection, HTTPRequest) -> Void)
+    static func listen(
+        _ bound: Listener.BoundSocket,
+        _ service: ClientService,
+        perform: @escaping (HTTPConnection, HTTPRequest) -> Void
+    )
         throws(SystemError)
     {
         let accept: (Int32) -> Void = { descriptor in
             let channel: Channel = Channel(service.environment.loop, descriptor)
             channel.makeTLSTransport = { service.environment.sharedState.encryption.makeIncomingTransport() }
             let connection: HTTPConnection = HTTPConnection(service, channel, perform: perform)
-            do throws(SystemError) { try channel.start(connection) } catch { return service.environment.reportShortage(of: .descriptors) }
+            do throws(SystemError) { try channel.start(connection) } catch {
+                return service.environment.reportShortage(of: .descriptors)
+            }
             connection.renewDeadline()
         }
-        _ = try Listener(service.environment.loop, bound, accepted: accept) { _ in service.environment.reportShortage(of: .descriptors) }
+        _ = try Listener(service.environment.loop, bound, accepted: accept) { _ in
+            service.environment.reportShortage(of: .descriptors)
+        }
     }
 
     func renewDeadline() {
         clearDeadline()
         guard channel.isOpen else { return }
-        let most = DescriptorReserve.isReserved(channel.descriptor) ? Self.connectionsMaxDuringShortage : Self.connectionsMax
+        let most =
+            DescriptorReserve.isReserved(channel.descriptor) ? Self.connectionsMaxDuringShortage : Self.connectionsMax
         service.httpConnections.register(self, of: peerHost, slotsMax: most) { [channel] _ in channel.close() }
     }
 
@@ -74,14 +83,20 @@ final class HTTPConnection: ChannelHandler {
         renewDeadline()
         let encryption: Encryption = service.environment.sharedState.encryption
         guard encryption.meetsTLSRequirement(channel) || isPlainProbe(request) else {
-            return sendResponse(HTTPResponse(.forbidden, error: "this node accepts only TLS connections (tls.clients is \"require\"): use https"))
+            return sendResponse(
+                HTTPResponse(
+                    .forbidden,
+                    error: "this node accepts only TLS connections (tls.clients is \"require\"): use https"
+                )
+            )
         }
         if encryption.isCertificateRevoked(channel.transport) { channel.close() } else { requestHandler(self, request) }
     }
 
     /// `/` is the dashboard for a browser, whose login must not be typed into a page that came without TLS.
     private func isPlainProbe(_ request: HTTPRequest) -> Bool {
-        service.environment.settings.http.allowsPlainProbes && (request.path == "/metrics" || Probe(path: request.path) != nil)
+        service.environment.settings.http.allowsPlainProbes
+            && (request.path == "/metrics" || Probe(path: request.path) != nil)
             && request.headers["accept"]?.contains("text/html") != true
     }
 
@@ -109,7 +124,8 @@ final class HTTPConnection: ChannelHandler {
     func outputDrained() { processNextRequest() }
 
     func inputEnded() {
-        // With TLS, EOF can arrive together with a request. The request is still answered, and the timeout closes the connection later.
+        // With TLS, EOF can arrive together with a request. The request is still answered, and the timeout closes the
+        // connection later.
         if isStreaming { channel.close() } else if request == nil { channel.closeWhenSent() }
     }
 
@@ -120,6 +136,10 @@ final class HTTPConnection: ChannelHandler {
 }
 
 extension HTTPResponse {
-    init(_ status: HTTPStatus, _ document: JSON) { self.init(status, type: "application/json", body: document.encodedBytes + [0x0a]) }
-    init(_ status: HTTPStatus, error explanation: String) { self.init(status, .object([("error", .text(explanation))])) }
+    init(_ status: HTTPStatus, _ document: JSON) {
+        self.init(status, type: "application/json", body: document.encodedBytes + [0x0a])
+    }
+    init(_ status: HTTPStatus, error explanation: String) {
+        self.init(status, .object([("error", .text(explanation))]))
+    }
 }

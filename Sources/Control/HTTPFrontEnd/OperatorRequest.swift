@@ -25,14 +25,20 @@ struct OperatorRequest {
     func perform(_ route: AdminRoute) {
         logIn { client in
             let parsed: (command: AdminCommand, leader: NodeID?)
-            do throws(ReplyError) { parsed = try route.parse(body: request.body, query: request.query) } catch { return sendError(error) }
+            do throws(ReplyError) { parsed = try route.parse(body: request.body, query: request.query) } catch {
+                return sendError(error)
+            }
             if let leader = parsed.leader, leader != environment.node.id {
-                return sendError(.preconditionFailed, "this is node \(environment.node.id), not \(leader); ask the master, which /cluster names")
+                return sendError(
+                    .preconditionFailed,
+                    "this is node \(environment.node.id), not \(leader); ask the master, which /cluster names"
+                )
             }
             environment.admin.perform(parsed.command, for: client, authorized: connection.clearDeadline) { result in
                 guard client.isConnected else { return }
                 switch result {
-                case .success(let result): connection.sendResponse(HTTPResponse(route == .restart ? .accepted : .ok, result.json))
+                case .success(let result):
+                    connection.sendResponse(HTTPResponse(route == .restart ? .accepted : .ok, result.json))
                 case .failure(let error): sendError(error)
                 }
             }
@@ -45,15 +51,24 @@ struct OperatorRequest {
             let times: [Moment?] = [request.query["since"], request.query["until"]].map {
                 $0.map { Moment($0) ?? Moment(ago: $0 + " ago") } ?? Moment(seconds: Moment.now.seconds + 1)
             }
-            guard let since = times[0], let until = times[1], request.query["since"] != nil || request.query["until"] == nil else {
-                return sendError(.badRequest, "since and until are times, such as 2026-01-31T12:00:00Z, or ages, such as 2h")
+            guard let since = times[0], let until = times[1],
+                request.query["since"] != nil || request.query["until"] == nil
+            else {
+                return sendError(
+                    .badRequest,
+                    "since and until are times, such as 2026-01-31T12:00:00Z, or ages, such as 2h"
+                )
             }
-            environment.admin.perform(.control(request.query["since"] == nil ? .sessions : .activity(since: since, until: until)), for: client) {
+            environment.admin.perform(
+                .control(request.query["since"] == nil ? .sessions : .activity(since: since, until: until)),
+                for: client
+            ) {
                 result in
                 guard client.isConnected else { return }
                 switch result {
                 case .success(.control(.activity(let report))): connection.sendResponse(HTTPResponse(.ok, report.json))
-                case .success(.control(.sessions(let rows, let gaps))): connection.sendResponse(HTTPResponse(.ok, rows.json(gaps: gaps)))
+                case .success(.control(.sessions(let rows, let gaps))):
+                    connection.sendResponse(HTTPResponse(.ok, rows.json(gaps: gaps)))
                 case .success: sendError(.unavailable, "the node has no answer")
                 case .failure(let error): sendError(error)
                 }
@@ -64,7 +79,9 @@ struct OperatorRequest {
     // MARK: Authentication
 
     func authorize(then body: @escaping (ClientIdentity) -> Void) {
-        logIn { client in Privilege.operateCluster.check(client) { if let error = $0 { sendError(error) } else { body(client) } } }
+        logIn { client in
+            Privilege.operateCluster.check(client) { if let error = $0 { sendError(error) } else { body(client) } }
+        }
     }
 
     private func logIn(then body: @escaping (ClientIdentity) -> Void) {
@@ -78,7 +95,12 @@ struct OperatorRequest {
         guard environment.settings.authentication == .accounts else {
             if client.remoteAddress == nil, request.isSafeFromDNSRebinding { return body(client) }
             return sendError(
-                .forbidden, "this node has no accounts, so it is operated from its own machine, at 127.0.0.1, or by a certificate of tls.operators")
+                .forbidden,
+                """
+                this node has no accounts, so it is operated from its own machine, at 127.0.0.1, or by a certificate \
+                of tls.operators
+                """
+            )
         }
         guard let (user, password) = request.credentials else {
             return sendError(ReplyError(.authRequired, "log in with an account of the database: curl --user name"))
@@ -86,12 +108,16 @@ struct OperatorRequest {
         client.logIn(user: user, password: password) { if let error = $0 { sendError(error) } else { body(client) } }
     }
 
-    private func sendError(_ status: HTTPStatus, _ message: String) { connection.sendResponse(HTTPResponse(status, error: message)) }
+    private func sendError(_ status: HTTPStatus, _ message: String) {
+        connection.sendResponse(HTTPResponse(status, error: message))
+    }
 
     private func sendError(_ error: ReplyError) {
         let response = HTTPResponse(error.httpStatus, error: error.codeAndMessage)
         connection.sendResponse(
-            error.httpStatus == .unauthorized ? response.addingHeader("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
+            error.httpStatus == .unauthorized
+                ? response.addingHeader("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response
+        )
     }
 
     // MARK: The dashboard's event stream
@@ -102,7 +128,9 @@ struct OperatorRequest {
         var timer: TimerID?
         func checkLater() {
             timer = loop.after(milliseconds: Self.privilegeRecheckMs) {
-                guard client.maySendRequests, !environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport) else {
+                guard client.maySendRequests,
+                    !environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport)
+                else {
                     return connection.channel.close()
                 }
                 Privilege.operateCluster.check(client) { error in
@@ -119,9 +147,14 @@ struct OperatorRequest {
         }
         let isAdded = loop.makePromise { (isAdded: Bool) in
             guard isAdded else {
-                return sendError(.unavailable, "\(LiveFeed.dashboardsMax) dashboards are open on this node already; use another node's")
+                return sendError(
+                    .unavailable,
+                    "\(LiveFeed.dashboardsMax) dashboards are open on this node already; use another node's"
+                )
             }
-            connection.beginStreaming(HTTPResponse(.ok, type: "text/event-stream", body: nil).addingHeader("X-Accel-Buffering", "no"))
+            connection.beginStreaming(
+                HTTPResponse(.ok, type: "text/event-stream", body: nil).addingHeader("X-Accel-Buffering", "no")
+            )
             relayEvents(mailbox)
         }
         LoopActor.post { isAdded.fulfill(feed.subscribe(mailbox)) }
@@ -134,15 +167,16 @@ struct OperatorRequest {
             environment.loop.makePromise { (bytes: [UInt8]) in
                 channel.write(bytes)
                 relayEvents(mailbox)
-            })
+            }
+        )
     }
 }
 
 extension ReplyError {
     fileprivate var httpStatus: HTTPStatus {
         let statuses: [(ProtocolErrorCode, HTTPStatus)] = [
-            (.auth, .unauthorized), (.authRequired, .unauthorized), (.adminRefused, .forbidden), (.badRequest, .badRequest),
-            (.notMaster, .preconditionFailed), (.unknownNode, .preconditionFailed),
+            (.auth, .unauthorized), (.authRequired, .unauthorized), (.adminRefused, .forbidden),
+            (.badRequest, .badRequest), (.notMaster, .preconditionFailed), (.unknownNode, .preconditionFailed),
         ]
         return statuses.first { code == .node($0.0) }?.1 ?? .unavailable
     }
@@ -161,7 +195,8 @@ extension AdminResult {
                     case .text(let name, let text): (name, .text(text))
                     case .number(let name, let number): (name, .number(Int(clamping: number)))
                     }
-                })
+                }
+            )
         }
     }
 }

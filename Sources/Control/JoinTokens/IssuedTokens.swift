@@ -12,7 +12,8 @@ package struct IssuedTokens {
         fileprivate var isRevoked: Bool
         package let isForGateways: Bool
 
-        /// Release 0.2.0 takes any word but `issued` for a revocation, so it never gives the secret for a gateway's token.
+        /// Release 0.2.0 takes any word but `issued` for a revocation, so it never gives the secret for a gateway's
+        /// token.
         fileprivate var word: String { isRevoked ? "revoked" : isForGateways ? "gateway" : "issued" }
 
         package var id: String { JoinToken.id(ofKey: key) }
@@ -35,14 +36,20 @@ package struct IssuedTokens {
             throw Failure(reason: "\(path) can't be read (\(error)); delete it, which revokes its tokens")
         }
         guard let content else { return }
-        guard case .checked(let text) = content else { throw Failure(reason: "\(path) is damaged; delete it, which revokes its tokens") }
+        guard case .checked(let text) = content else {
+            throw Failure(reason: "\(path) is damaged; delete it, which revokes its tokens")
+        }
         for line in text.split(separator: "\n") {
             let fields: [String] = line.split(separator: " ").map(String.init)
             if fields.count >= 3 {
                 entries.append(
                     Entry(
-                        key: fields[0], expiry: Int(fields[1]) ?? 0, isRevoked: !["issued", "gateway"].contains(fields[2]),
-                        isForGateways: fields[2] == "gateway"))
+                        key: fields[0],
+                        expiry: Int(fields[1]) ?? 0,
+                        isRevoked: !["issued", "gateway"].contains(fields[2]),
+                        isForGateways: fields[2] == "gateway"
+                    )
+                )
             }
         }
     }
@@ -68,13 +75,20 @@ package struct IssuedTokens {
 
     /// Returns the token that the request proves, with the issuer's proof for the reply. Returns nil if it proves none.
     package func verify(_ request: TokenProof) -> (entry: Entry, proof: String)? {
-        guard let entry = entries.first(where: { $0.id == request.tokenID }), let hash = request.certificateHash else { return nil }
-        let proof = { (side: String) in JoinToken.proof(of: side, key: entry.key, nonce: request.nonce, certificateHash: hash) }
-        return Digests.constantTimeEquals(Array(request.proof.utf8), Array(proof("joiner").utf8)) ? (entry, proof("issuer")) : nil
+        guard let entry = entries.first(where: { $0.id == request.tokenID }), let hash = request.certificateHash else {
+            return nil
+        }
+        let proof = { (side: String) in
+            JoinToken.proof(of: side, key: entry.key, nonce: request.nonce, certificateHash: hash)
+        }
+        return Digests.constantTimeEquals(Array(request.proof.utf8), Array(proof("joiner").utf8))
+            ? (entry, proof("issuer")) : nil
     }
 
     private func save() throws(Failure) {
         let text = entries.map { "\($0.key) \($0.expiry) \($0.word)\n" }.joined()
-        do { try TextFile.replaceChecksummed(path, with: text) } catch { throw Failure(reason: "\(path) can't be written: \(error)") }
+        do { try TextFile.replaceChecksummed(path, with: text) } catch {
+            throw Failure(reason: "\(path) can't be written: \(error)")
+        }
     }
 }

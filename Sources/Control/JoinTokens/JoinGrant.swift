@@ -36,8 +36,15 @@ package struct JoinGrant: Equatable, Sendable {
     package var layers: Layers?
 
     package init(
-        issuerProof: String, secret: [UInt8], master: NodeAddress, memberAddresses: [String], unixTimeMs: Int, protocols: ClosedRange<Int>,
-        databaseVersion: String, settings: [String: String], databaseOptions: [String: String]
+        issuerProof: String,
+        secret: [UInt8],
+        master: NodeAddress,
+        memberAddresses: [String],
+        unixTimeMs: Int,
+        protocols: ClosedRange<Int>,
+        databaseVersion: String,
+        settings: [String: String],
+        databaseOptions: [String: String]
     ) {
         self.issuerProof = issuerProof
         self.secret = secret
@@ -53,8 +60,9 @@ package struct JoinGrant: Equatable, Sendable {
 
     package var table: AdminTable {
         let fixed: [[String?]] = [
-            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"], ["members", memberAddresses.joined(separator: " ")],
-            ["time_ms", "\(unixTimeMs)"], ["version", version], ["protocol.oldest", "\(protocols.lowerBound)"],
+            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"],
+            ["members", memberAddresses.joined(separator: " ")], ["time_ms", "\(unixTimeMs)"], ["version", version],
+            ["protocol.oldest", "\(protocols.lowerBound)"],
             ["protocol.newest", "\(protocols.upperBound)"], ["database.version", databaseVersion],
         ]
         var layered: [[String?]] = []
@@ -66,18 +74,23 @@ package struct JoinGrant: Equatable, Sendable {
         return AdminTable(
             ["name", "value"],
             fixed + layered + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] }
-                + files.map { ["file." + $0, Digests.base64($1)] })
+                + files.map { ["file." + $0, Digests.base64($1)] }
+        )
     }
 
     /// Returns nil if a required row is missing. Unknown rows are ignored.
     package init?(rows: [[String?]]) {
         let values = Dictionary(rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
         func group(_ prefix: String) -> [String: String] {
-            Dictionary(values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }) { first, _ in first }
+            Dictionary(
+                values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }
+            ) { first, _ in first }
         }
         guard let proof = values["proof"], let digits = values["secret"].map(Array.init), digits.count % 2 == 0,
-            let master = values["master"].flatMap({ NodeAddress($0) }), let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
-            let oldest = values["protocol.oldest"].flatMap({ Int($0) }), let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
+            let master = values["master"].flatMap({ NodeAddress($0) }),
+            let time = values["time_ms"].flatMap({ Int($0) }), time >= 0,
+            let oldest = values["protocol.oldest"].flatMap({ Int($0) }),
+            let newest = values["protocol.newest"].flatMap({ Int($0) }), oldest <= newest
         else { return nil }
         secret = stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
         issuerProof = proof
@@ -89,7 +102,9 @@ package struct JoinGrant: Equatable, Sendable {
         databaseVersion = values["database.version"] ?? "-"
         settings = group("setting.")
         databaseOptions = group("option.")
-        layers = values["configuration"].map { Layers(cluster: $0, settings: group("own.setting."), options: group("own.option.")) }
+        layers = values["configuration"].map {
+            Layers(cluster: $0, settings: group("own.setting."), options: group("own.option."))
+        }
         files = group("file.").compactMapValues { Digests.decodedBase64($0) }
     }
 }

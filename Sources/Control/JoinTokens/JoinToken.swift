@@ -25,7 +25,9 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     package let isForGateways: Bool
     let key: String
 
-    package init(clusterName: String, issuer: NodeAddress, isForGateways: Bool = false) throws(Digests.RandomSourceError) {
+    package init(clusterName: String, issuer: NodeAddress, isForGateways: Bool = false) throws(Digests
+        .RandomSourceError)
+    {
         self.isForGateways = isForGateways
         self.clusterName = clusterName
         self.issuer = issuer
@@ -38,7 +40,8 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
 
     /// The text has the form `ddb1:<cluster>:<host>:<port>:<key><checksum>`, and needs no quotes in a shell.
     package var description: String {
-        let text = [isForGateways ? Self.gatewayFormat : Self.format, clusterName, issuer.host, "\(issuer.port)", key].joined(separator: ":")
+        let text = [isForGateways ? Self.gatewayFormat : Self.format, clusterName, issuer.host, "\(issuer.port)", key]
+            .joined(separator: ":")
         return text + Digests.hex(Array(Digests.sha256(Array(text.utf8)).prefix(2)))
     }
 
@@ -57,14 +60,23 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     // MARK: Proofs
 
     package func request(nonce: String, certificateHash: [UInt8]) -> TokenProof {
-        TokenProof(tokenID: id, nonce: nonce, proof: Self.proof(of: "joiner", key: key, nonce: nonce, certificateHash: certificateHash))
+        TokenProof(
+            tokenID: id,
+            nonce: nonce,
+            proof: Self.proof(of: "joiner", key: key, nonce: nonce, certificateHash: certificateHash)
+        )
     }
 
     package func isIssuerProof(_ proof: String, nonce: String, certificateHash: [UInt8]) -> Bool {
-        Digests.constantTimeEquals(Array(proof.utf8), Array(Self.proof(of: "issuer", key: key, nonce: nonce, certificateHash: certificateHash).utf8))
+        Digests.constantTimeEquals(
+            Array(proof.utf8),
+            Array(Self.proof(of: "issuer", key: key, nonce: nonce, certificateHash: certificateHash).utf8)
+        )
     }
 
     static func proof(of side: String, key: String, nonce: String, certificateHash: [UInt8]) -> String {
-        Digests.hex(Digests.hmacSHA256(key: Array(key.utf8), Array("ddbnode join \(side) \(nonce) ".utf8) + certificateHash))
+        Digests.hex(
+            Digests.hmacSHA256(key: Array(key.utf8), Array("ddbnode join \(side) \(nonce) ".utf8) + certificateHash)
+        )
     }
 }

@@ -14,12 +14,15 @@ package enum ByteSize {
     package static func parse(_ text: String) -> Int? {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         let unit = text[digits.endIndex...].uppercased()
-        guard let number = Int(digits), number < 1 << 22, let shift = ["M": 20, "G": 30, "T": 40][String(unit.prefix(1))],
+        guard let number = Int(digits), number < 1 << 22,
+            let shift = ["M": 20, "G": 30, "T": 40][String(unit.prefix(1))],
             ["", "B", "I", "IB"].contains(unit.dropFirst())
         else { return nil }
         return number << shift
     }
 
     /// The form that MariaDB's options take.
-    package static func option(_ bytes: Int) -> String { bytes % gibibyte == 0 ? "\(bytes / gibibyte)G" : "\(bytes / mebibyte)M" }
+    package static func option(_ bytes: Int) -> String {
+        bytes % gibibyte == 0 ? "\(bytes / gibibyte)G" : "\(bytes / mebibyte)M"
+    }
 }

@@ -25,6 +25,9 @@ package struct DatabaseSizing: Equatable, Sendable {
     }
 
     package var options: [String: String] {
-        ["innodb_buffer_pool_size": ByteSize.option(bufferPoolBytes), "innodb_log_file_size": ByteSize.option(redoLogBytes)]
+        [
+            "innodb_buffer_pool_size": ByteSize.option(bufferPoolBytes),
+            "innodb_log_file_size": ByteSize.option(redoLogBytes),
+        ]
     }
 }

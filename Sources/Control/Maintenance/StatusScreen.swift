@@ -9,16 +9,21 @@ package enum StatusScreen {
             let kind: String = node.isNonVoter ? " (no vote)" : node.votes || node.state == nil ? "" : " (learner)"
             let place: [String?] = ["\(node.id)", node.address] + (showsSites ? [node.site] : [])
             return place + [
-                node.role + kind, node.state?.description ?? "unreachable", node.lagMs.map { $0 < 1000 ? "\($0) ms" : "\($0 / 1000) s" },
-                node.clientCount.map(String.init), node.diskFreeBytes.map(ByteSize.text), node.version.split(separator: " ").first.map(String.init),
+                node.role + kind, node.state?.description ?? "unreachable",
+                node.lagMs.map { $0 < 1000 ? "\($0) ms" : "\($0 / 1000) s" }, node.clientCount.map(String.init),
+                node.diskFreeBytes.map(ByteSize.text), node.version.split(separator: " ").first.map(String.init),
                 node.databaseVersion.split(separator: "-").first.map(String.init),
             ]
         }
         let header: [String] =
-            ["NODE", "ADDRESS"] + (showsSites ? ["SITE"] : []) + ["ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB"]
+            ["NODE", "ADDRESS"] + (showsSites ? ["SITE"] : []) + [
+                "ROLE", "STATE", "LAG", "CLIENTS", "DISK FREE", "VERSION", "MARIADB",
+            ]
         var notes = cluster.members.flatMap { node in
             [
-                node.problem.map { "Node \(node.id) \($0)." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems) },
+                node.problem.map {
+                    "Node \(node.id) \($0)." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
+                },
                 node.progress.isEmpty ? nil : "Node \(node.id): \(node.progress)",
             ]
         }.compactMap(\.self)
@@ -33,8 +38,10 @@ package enum StatusScreen {
         let gateways: [[String?]] = cluster.gateways.map {
             [$0.name, $0.address, "\($0.clientCount)", $0.version, $0.keyID.isEmpty ? nil : $0.keyID]
         }
-        let gatewayLines: [String] = gateways.isEmpty ? [] : [""] + table(["GATEWAY", "ADDRESS", "CLIENTS", "VERSION", "KEY"], gateways)
-        return ["Cluster \(cluster.name) is \(cluster.healthName). \(cluster.verdict)", ""] + table(header, rows) + gatewayLines
+        let gatewayLines: [String] =
+            gateways.isEmpty ? [] : [""] + table(["GATEWAY", "ADDRESS", "CLIENTS", "VERSION", "KEY"], gateways)
+        return ["Cluster \(cluster.name) is \(cluster.healthName). \(cluster.verdict)", ""] + table(header, rows)
+            + gatewayLines
             + (notes.isEmpty ? [] : [""] + notes)
     }
 
@@ -42,7 +49,9 @@ package enum StatusScreen {
     package static func table(_ header: [String], _ rows: [[String?]]) -> [String] {
         let all = [header] + rows.filter { $0.count >= header.count }.map { $0.prefix(header.count).map { $0 ?? "-" } }
         let widths = header.indices.map { column in all.map { $0[column].count }.max() ?? 0 }
-        return all.map { row in zip(row.dropLast(), widths).map { $0 + String(repeating: " ", count: $1 + 2 - $0.count) }.joined() + (row.last ?? "")
+        return all.map { row in
+            zip(row.dropLast(), widths).map { $0 + String(repeating: " ", count: $1 + 2 - $0.count) }.joined()
+                + (row.last ?? "")
         }
     }
 }

@@ -3,8 +3,9 @@ package import Telemetry
 
 /// Where an upgrade of MariaDB stands, the steps that need no package, and what the operator does next.
 ///
-///     current ──a slave is upgraded──► mixed ──switchover──► switched ──finish──► finished ──the last node is upgraded──► current
-///                                        └──────── revert ────────┘
+///     current ──a slave is upgraded──► mixed ──switchover──► switched ──finish──► finished
+///        ▲                               └──────── revert ────────┘                    │
+///        └───────────────────────── the last node is upgraded ─────────────────────────┘
 package struct UpgradePlan: Equatable, Sendable {
     package enum Request: Sendable { case advance, finish, revert }
 
@@ -69,20 +70,32 @@ package struct UpgradePlan: Equatable, Sendable {
         guard let master = cluster.master, let masterSeries = master.series else {
             throw Refusal(reason: "the cluster has no master now; see ddbnode status")
         }
-        (self.cluster, self.master, self.masterSeries, record, now) = (cluster, master, masterSeries, facts.record, facts.now)
+        (self.cluster, self.master, self.masterSeries, record, now) = (
+            cluster, master, masterSeries, facts.record, facts.now
+        )
         nodes = cluster.members.filter { !$0.isWitness }
         series = Dictionary(
-            uniqueKeysWithValues: nodes.compactMap { node in (node.series ?? facts.record.verifiedSeries?[node.id]).map { (node.id, $0) } })
+            uniqueKeysWithValues: nodes.compactMap { node in
+                (node.series ?? facts.record.verifiedSeries?[node.id]).map { (node.id, $0) }
+            }
+        )
         describe(facts)
         switch request {
         case .advance: try planAdvance(facts)
         case .finish: try planFinish()
         case .revert: try planRevert()
         }
-        if !facts.hasBackups || facts.skipsBackup { steps.removeAll { $0 == .awaitNewBackup || $0 == .backUp && facts.skipsBackup } }
+        if !facts.hasBackups || facts.skipsBackup {
+            steps.removeAll { $0 == .awaitNewBackup || $0 == .backUp && facts.skipsBackup }
+        }
         guard steps.contains(.backUp), !facts.hasBackups else { return }
         throw Refusal(
-            reason: "the cluster has no backups, and a node cannot return to an older MariaDB; run ddbnode backup enable, or give --no-backup")
+            reason:
+                """
+                the cluster has no backups, and a node cannot return to an older MariaDB; run ddbnode backup enable, \
+                or give --no-backup
+                """
+        )
     }
 
     private var older: [Member] { nodes.filter { series[$0.id] ?? masterSeries < masterSeries } }
@@ -91,7 +104,9 @@ package struct UpgradePlan: Equatable, Sendable {
     /// The older node that could be master again.
     private var fallback: Member? { cluster.best(of: older.filter { $0.votes && $0.isWorking && $0.problem == nil }) }
 
-    private func isRecent(_ time: Moment?) -> Bool { time.map { (0..<Self.validSeconds).contains(now.seconds - $0.seconds) } ?? false }
+    private func isRecent(_ time: Moment?) -> Bool {
+        time.map { (0..<Self.validSeconds).contains(now.seconds - $0.seconds) } ?? false
+    }
 
     private var checks: [Step] {
         (isRecent(record.backedUpAt) ? [] : [.backUp])
@@ -105,26 +120,40 @@ package struct UpgradePlan: Equatable, Sendable {
             isChosen && record.isFinished != true
             ? .switched : !older.isEmpty ? (isChosen ? .finished : .unplanned) : newer.isEmpty ? .current : .mixed
         standing = Set(series.values).sorted().map { found in
-            let names: [String] = nodes.filter { series[$0.id] == found }.map { "node \($0.id)\($0.isMaster ? " (master)" : "")" }
+            let names: [String] = nodes.filter { series[$0.id] == found }.map {
+                "node \($0.id)\($0.isMaster ? " (master)" : "")"
+            }
             return "MariaDB \(found): \(names.joined(separator: ", "))"
         }
         standing += nodes.filter { $0.series == nil }.map {
             "Node \($0.id) does not tell its series, which may have changed since the last verification."
         }
         if let time = record.backedUpAt { standing.append("A base backup was restored in a drill at \(time.text).") }
-        if let time = record.verifiedAt, record.verifiedSeries == series { standing.append("A verification found the nodes equal at \(time.text).") }
-        if let origin = facts.origins[master.id], case let kept = series.values.max()?.changedDefaults(since: origin) ?? [], !kept.isEmpty {
+        if let time = record.verifiedAt, record.verifiedSeries == series {
+            standing.append("A verification found the nodes equal at \(time.text).")
+        }
+        if let origin = facts.origins[master.id],
+            case let kept = series.values.max()?.changedDefaults(since: origin) ?? [], !kept.isEmpty
+        {
             standing.append(
-                "The data began in MariaDB \(origin). Unless you set them, these variables keep its defaults: \(kept.map(\.variable).joined(separator: ", "))."
+                """
+                The data began in MariaDB \(origin). Unless you set them, these variables keep its defaults: \
+                \(kept.map(\.variable).joined(separator: ", ")).
+                """
             )
         }
         guard stage == .switched || stage == .unplanned else { return }
         isWayBackOpen = fallback != nil
-        standing.append(fallback.map { "The way back is open: node \($0.id) follows the newer master." } ?? "The way back \(closedReason).")
+        standing.append(
+            fallback.map { "The way back is open: node \($0.id) follows the newer master." }
+                ?? "The way back \(closedReason)."
+        )
     }
 
     private var closedReason: String {
-        guard let node = older.first(where: \.votes) else { return "has closed, because no voter has the older series any more" }
+        guard let node = older.first(where: \.votes) else {
+            return "has closed, because no voter has the older series any more"
+        }
         let problem: String = "node \(node.id) \(node.problem ?? "is catching up")"
         guard node.state == .applyFailed || node.isWorking else { return "is not available while \(problem)" }
         return "has closed, because \(problem)" + (node.ownProblems.isEmpty ? "" : " (\(node.ownProblems.dropLast()))")
@@ -132,7 +161,10 @@ package struct UpgradePlan: Equatable, Sendable {
 
     private func installation(on node: Member, of series: String) -> [String] {
         [
-            "On node \(node.id) at \(node.address), run systemctl stop ddbnode, install \(series), and run systemctl start ddbnode. Then run ddbnode upgrade again."
+            """
+            On node \(node.id) at \(node.address), run systemctl stop ddbnode, install \(series), and run systemctl \
+            start ddbnode. Then run ddbnode upgrade again.
+            """
         ]
     }
 
@@ -143,7 +175,9 @@ package struct UpgradePlan: Equatable, Sendable {
             let back: String = fallback == nil ? "" : " ddbnode upgrade revert returns to the older series."
             return next = ["When the applications work as they should, run ddbnode upgrade finish." + back]
         }
-        if stage == .finished, let node = older.first { return next = installation(on: node, of: "MariaDB \(masterSeries)") }
+        if stage == .finished, let node = older.first {
+            return next = installation(on: node, of: "MariaDB \(masterSeries)")
+        }
         if stage == .unplanned, fallback == nil, older.contains(where: { $0.state == .applyFailed }) {
             isBlocked = true
             return next = ["Run ddbnode upgrade finish, and then upgrade the older nodes."]
@@ -154,13 +188,20 @@ package struct UpgradePlan: Equatable, Sendable {
         case .mixed: try planMixed(facts)
         default:
             if older.count == 1 { steps = [.verify, .choose(masterSeries), .awaitNewBackup] }
-            next = ["Wait until the master has verified the nodes and returned its role to an older one, or run ddbnode upgrade revert."]
+            next = [
+                """
+                Wait until the master has verified the nodes and returned its role to an older one, or run ddbnode \
+                upgrade revert.
+                """
+            ]
         }
     }
 
     private mutating func awaitRepair(of node: Member) {
         isBlocked = true
-        let trouble: String = "Node \(node.id) \(node.problem ?? "is catching up")." + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
+        let trouble: String =
+            "Node \(node.id) \(node.problem ?? "is catching up")."
+            + (node.ownProblems.isEmpty ? "" : " " + node.ownProblems)
         next = [trouble, "Run ddbnode upgrade again when it works."]
     }
 
@@ -174,17 +215,25 @@ package struct UpgradePlan: Equatable, Sendable {
     }
 
     private mutating func planMixed(_ facts: Facts) throws(Refusal) {
-        if let node = nodes.first(where: { facts.origins[$0.id] ?? facts.origins[master.id] != facts.origins[master.id] }) {
+        if let node = nodes.first(where: {
+            facts.origins[$0.id] ?? facts.origins[master.id] != facts.origins[master.id]
+        }) {
             throw Refusal(
                 reason:
-                    "node \(node.id) has other defaults than the master, because an earlier release has upgraded it; run ddbnode rebuild \(node.id)")
+                    """
+                    node \(node.id) has other defaults than the master, because an earlier release has upgraded it; \
+                    run ddbnode rebuild \(node.id)
+                    """
+            )
         }
         steps = checks
         guard let wanted = series.values.max() else { return }
         if let node = nodes.first(where: { !$0.isMaster && series[$0.id] != wanted }) {
             return next = installation(on: node, of: "MariaDB \(wanted)")
         }
-        guard let target = cluster.best(of: newer.filter(\.votes)) else { return next = installation(on: master, of: "MariaDB \(wanted)") }
+        guard let target = cluster.best(of: newer.filter(\.votes)) else {
+            return next = installation(on: master, of: "MariaDB \(wanted)")
+        }
         steps += [.choose(wanted), .switchover(from: master.id, to: target.id), .awaitNewBackup]
     }
 
@@ -201,14 +250,20 @@ package struct UpgradePlan: Equatable, Sendable {
     private mutating func planRevert() throws(Refusal) {
         if stage == .mixed, let node = newer.first {
             return next = [
-                "The master has MariaDB \(masterSeries), and the newer nodes can follow it until ddbnode upgrade goes on.",
+                """
+                The master has MariaDB \(masterSeries), and the newer nodes can follow it until ddbnode upgrade goes \
+                on.
+                """,
                 "To take node \(node.id) back too, install \(masterSeries) there, and run ddbnode rebuild \(node.id).",
             ]
         }
         if stage == .current, let node = nodes.first(where: { $0.series == nil }) { return awaitRepair(of: node) }
         guard stage == .switched || stage == .unplanned else {
             throw Refusal(
-                reason: stage == .finished ? "the way back has closed with ddbnode upgrade finish" : "no node has an older MariaDB than the master")
+                reason: stage == .finished
+                    ? "the way back has closed with ddbnode upgrade finish"
+                    : "no node has an older MariaDB than the master"
+            )
         }
         guard let fallback else { throw Refusal(reason: "the way back \(closedReason)") }
         steps = [.verify, .switchover(from: master.id, to: fallback.id), .forget, .awaitNewBackup]

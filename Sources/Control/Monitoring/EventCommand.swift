@@ -23,7 +23,9 @@ import Telemetry
     init(_ context: NodeContext) { self.context = context }
 
     var healthProblem: String? {
-        guard let lastFailureAtMs, EventLoop.nowMs() - lastFailureAtMs < Self.failureReportDurationMs else { return nil }
+        guard let lastFailureAtMs, EventLoop.nowMs() - lastFailureAtMs < Self.failureReportDurationMs else {
+            return nil
+        }
         return "events.command has failed, so an event was not passed on; see events.log in the data directory."
     }
 
@@ -38,13 +40,24 @@ import Telemetry
     private func runNextCommand() {
         let settings = context.settings.events
         let folder = context.directory.path
-        guard let incident = queuedIncidents.first, let program = settings.hookCommand.first else { return queuedIncidents = [] }
+        guard let incident = queuedIncidents.first, let program = settings.hookCommand.first else {
+            return queuedIncidents = []
+        }
         let variables: [String: String?] = [
-            "DDBNODE_EVENT": incident.eventName, "DDBNODE_NODE": "\(incident.node)", "DDBNODE_SUMMARY": incident.summary,
+            "DDBNODE_EVENT": incident.eventName, "DDBNODE_NODE": "\(incident.node)",
+            "DDBNODE_SUMMARY": incident.summary,
         ]
-        let command: ProcessCommand = ProcessCommand(program, Array(settings.hookCommand.dropFirst()), environment: variables, in: folder)
+        let command: ProcessCommand = ProcessCommand(
+            program,
+            Array(settings.hookCommand.dropFirst()),
+            environment: variables,
+            in: folder
+        )
         BoundedCommand.run(
-            command, input: incident.json.encodedBytes + [0x0a], log: folder + "/events.log", milliseconds: settings.hookTimeoutMs
+            command,
+            input: incident.json.encodedBytes + [0x0a],
+            log: folder + "/events.log",
+            milliseconds: settings.hookTimeoutMs
         ) { [self] problem in
             LoopActor.post { [self] in
                 if let problem { recordFailure(incident, problem) }
@@ -58,6 +71,8 @@ import Telemetry
         context.counters.eventCommandFailures += 1
         lastFailureAtMs = EventLoop.nowMs()
         context.log.warning(
-            "events.command failed; what it printed is in events.log in the data directory", ["event": incident.eventName, "why": why])
+            "events.command failed; what it printed is in events.log in the data directory",
+            ["event": incident.eventName, "why": why]
+        )
     }
 }

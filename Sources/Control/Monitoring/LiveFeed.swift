@@ -12,7 +12,8 @@ import Telemetry
 @LoopActor package final class LiveFeed {
     package nonisolated static let dashboardsMax = 32
     private static let pollIntervalMs = 500
-    /// The timeout for a node that answered the last poll. Timeout plus poll interval must stay below 2 s, the deadline for showing a fault.
+    /// The timeout for a node that answered the last poll. Timeout plus poll interval must stay below 2 s, the deadline
+    /// for showing a fault.
     private static let pollTimeoutMs = 700
     /// Timeline samples and statement digests are fetched once per this many polls.
     private static let ticksPerStatisticsFetch = 4
@@ -76,23 +77,34 @@ import Telemetry
     }
 
     private func sendRequest(
-        _ id: NodeID, _ source: PolledNode, _ inquiry: MonitoringRequest, milliseconds: Int = Monitor.reportTimeoutMs,
+        _ id: NodeID,
+        _ source: PolledNode,
+        _ inquiry: MonitoringRequest,
+        milliseconds: Int = Monitor.reportTimeoutMs,
         done: @escaping @LoopActor @Sendable (PeerReply?) -> Void
     ) {
         guard id != context.id else { return monitor.handleRequest(inquiry, of: "\(id)", done: done) }
-        if source.peerClient == nil { source.peerClient = monitor.otherMembers.first { $0.id == id }.map(monitor.makePeerClient) }
+        if source.peerClient == nil {
+            source.peerClient = monitor.otherMembers.first { $0.id == id }.map(monitor.makePeerClient)
+        }
         guard let line = source.peerClient else { return done(nil) }
         line.sendRequest(.monitoring(inquiry), milliseconds: milliseconds, done: done)
     }
 
     private func poll(_ id: NodeID, _ source: PolledNode) {
         source.isPollInFlight = true
-        sendRequest(id, source, .report, milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs) { [self] reply in
+        sendRequest(
+            id,
+            source,
+            .report,
+            milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs
+        ) { [self] reply in
             source.isPollInFlight = false
             source.hasBeenPolled = true
             source.report = reply?.report
             if id != context.id { sendClusterSummary(onlyNews: true) }
-            // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has changed.
+            // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has
+            // changed.
             guard let report = source.report else { return source.peerClient.take()?.close() ?? () }
             if report.lastEventID != source.lastEventID { fetchEvents(id, source, upTo: report.lastEventID) }
             if source.needsStatistics { fetchStatistics(id, source) }
@@ -117,23 +129,32 @@ import Telemetry
             if source.lastSampleMs == afterMs { source.lastSampleMs = last }
             broadcastEvent("samples", of: id, rows)
         }
-        sendRequest(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0?.rows { broadcastEvent("digests", of: id, rows) } }
+        sendRequest(id, source, .digests(most: Self.digestsMax)) { [self] in
+            if let rows = $0?.rows { broadcastEvent("digests", of: id, rows) }
+        }
     }
 
     private func sendClusterSummary(onlyNews: Bool) {
-        guard polledNodes.values.allSatisfy(\.hasBeenPolled) else { return broadcastEvent("waiting") { .boolean(true) } }
+        guard polledNodes.values.allSatisfy(\.hasBeenPolled) else {
+            return broadcastEvent("waiting") { .boolean(true) }
+        }
         let picture = monitor.makeClusterSummary(polledNodes.filter { $0.key != context.id }.compactMap(\.value.report))
-        let news = [picture.healthVerdict.explanation] + polledNodes.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
+        let news =
+            [picture.healthVerdict.explanation]
+            + polledNodes.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
         guard !onlyNews || news != lastSentHealth else { return }
         lastSentHealth = news
         broadcastEvent("cluster") { picture.json(isForOperator: true) }
     }
 
     private func broadcastEvent(_ name: String, of id: NodeID, _ rows: [[String?]]) {
-        broadcastEvent(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
+        broadcastEvent(name) {
+            .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))])
+        }
     }
 
-    /// Encodes an event once, on the HTTP loop, and sends it to every dashboard. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
+    /// Encodes an event once, on the HTTP loop, and sends it to every dashboard. Source:
+    /// html.spec.whatwg.org/multipage/server-sent-events.html.
     private func broadcastEvent(_ name: String, _ document: @escaping @Sendable () -> JSON) {
         monitor.monitoredNode.clients.postToHTTPLoop { [dashboardMailboxes] _ in
             let bytes = Array("event: \(name)\ndata: ".utf8) + document().encodedBytes + [0x0a, 0x0a]

@@ -13,41 +13,57 @@ package import Telemetry
 extension Monitor {
     private static let memberCheckIntervalMs = 500
 
-    /// The recent audit events, except those that unprivileged clients can cause. Entries written before this process started lack
-    /// the `isUnprivileged` flag, so failed logins are also excluded by name.
-    var recentIncidents: [AuditLog.Event] { AuditLog.shared.recentEvents.filter { !$0.isUnprivileged && $0.name != AuditLog.failedLoginEvent } }
+    /// The recent audit events, except those that unprivileged clients can cause. Entries written before this process
+    /// started lack the `isUnprivileged` flag, so failed logins are also excluded by name.
+    var recentIncidents: [AuditLog.Event] {
+        AuditLog.shared.recentEvents.filter { !$0.isUnprivileged && $0.name != AuditLog.failedLoginEvent }
+    }
 
     /// Records that this node has begun to serve as master.
     package func recordMasterChange(_ change: FailoverTimer.MasterChange, in epoch: Epoch) {
         let what = change.isPlanned ? Incident.switchoverEvent : Incident.failoverEvent
         let ms = change.writeOutageMs
-        context.counters[keyPath: change.isPlanned ? \NodeCounters.switchoverOutages : \.failoverOutages].add(microseconds: ms * 1000)
+        context.counters[keyPath: change.isPlanned ? \NodeCounters.switchoverOutages : \.failoverOutages].add(
+            microseconds: ms * 1000
+        )
         if !change.isPlanned { context.counters.lastFailoverUnixMs = Int(WallClock.unixTimeMs()) }
         if !change.isPlanned { unreachableSinceMs[change.formerMaster] = EventLoop.nowMs() - ms }
         context.log.logAndAudit(
             what,
             [
-                "from": "\(change.formerMaster)", "to": "\(context.id)", "epoch": "\(epoch)", "without_writes_ms": "\(ms)", "why": change.cause,
-                "summary": "\(what): \(ms.dividedBy1000Text) s without writes; node \(context.id) is master, since \(change.cause)",
-            ])
+                "from": "\(change.formerMaster)", "to": "\(context.id)", "epoch": "\(epoch)",
+                "without_writes_ms": "\(ms)", "why": change.cause,
+                "summary":
+                    """
+                \(what): \(ms.dividedBy1000Text) s without writes; node \(context.id) is master, since \
+                \(change.cause)
+                """,
+            ]
+        )
     }
 
     func publishAuditEvent(_ event: AuditLog.Event) {
-        guard let details = JSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil else { return }
+        guard let details = JSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil
+        else { return }
         let incident: Incident = Incident(time: event.time, node: "\(context.id)", what: event.name, details: details)
         eventCommand.enqueue(incident)
         if event.name == "stopping" { activity.recorder.endStep() }
-        if let kind = incident.markKind, monitoredNode.redundancy != nil || kind == .master { activity.recorder.mark(kind, incident.summary) }
+        if let kind = incident.markKind, monitoredNode.redundancy != nil || kind == .master {
+            activity.recorder.mark(kind, incident.summary)
+        }
         guard Incident.broadcastEvents.contains(event.name) else { return }
         let copy = MonitoringRequest.incident(time: event.time, what: event.name, details: event.detailsJSON)
-        for other in otherMembers { makePeerClient(to: other).sendRequestAndClose(.monitoring(copy), milliseconds: Self.tableTimeoutMs) { _ in } }
+        for other in otherMembers {
+            makePeerClient(to: other).sendRequestAndClose(.monitoring(copy), milliseconds: Self.tableTimeoutMs) { _ in }
+        }
     }
 
     /// On a master, periodically records which members become unreachable or return.
     func scheduleMemberCheck() {
         let dueMs = EventLoop.nowMs() + Self.memberCheckIntervalMs
         context.loop.after(milliseconds: Self.memberCheckIntervalMs) { [self] in
-            // A late timer means that this node stalled. Skip the check, because members whose heartbeats are still unread would seem unreachable.
+            // A late timer means that this node stalled. Skip the check, because members whose heartbeats are still
+            // unread would seem unreachable.
             if EventLoop.nowMs() - dueMs <= Self.memberCheckIntervalMs / 2 { recordReachabilityChanges() }
             activity.recorder.tick(isMaster: monitoredNode.redundancy != nil)
             scheduleMemberCheck()
@@ -63,26 +79,44 @@ extension Monitor {
         for id in otherMembers.map(\.id) {
             if present.contains(id) {
                 if reachableMembers.insert(id).inserted { sendFailoverPause(to: id) }
-                guard let awayMs = unreachableSinceMs.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else { continue }
+                guard let awayMs = unreachableSinceMs.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else {
+                    continue
+                }
                 context.log.logAndAudit(
                     "a member is back",
-                    ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.dividedBy1000Text) s"])
+                    [
+                        "node": "\(id)", "away_ms": "\(awayMs)",
+                        "summary": "node \(id) is back after \(awayMs.dividedBy1000Text) s",
+                    ]
+                )
             } else if reachableMembers.remove(id) != nil {
                 unreachableSinceMs[id] = EventLoop.nowMs()
-                context.log.logAndAudit("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"])
+                context.log.logAndAudit(
+                    "a member is away",
+                    ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"]
+                )
             }
         }
     }
 
     /// Merges the nodes' responses to `MonitoringRequest.events` into one history. Safe to call on any thread.
-    package nonisolated static func historyJSON(_ answers: RepliesByNode) -> JSON { Incident.historyJSON(incidents(in: answers)) }
-    package nonisolated static func historyRows(_ answers: RepliesByNode) -> [[String?]] { Incident.historyRows(incidents(in: answers)) }
+    package nonisolated static func historyJSON(_ answers: RepliesByNode) -> JSON {
+        Incident.historyJSON(incidents(in: answers))
+    }
+    package nonisolated static func historyRows(_ answers: RepliesByNode) -> [[String?]] {
+        Incident.historyRows(incidents(in: answers))
+    }
 
     private nonisolated static func incidents(in answers: RepliesByNode) -> [Incident] {
         answers.flatMap { node, reply in
             (reply?.rows ?? []).compactMap { row -> Incident? in
                 guard row.count >= 3, let time = row[0], let what = row[1], let details = row[2] else { return nil }
-                return Incident(time: time, node: "\(node)", what: what, details: JSON.members(of: Array(details.utf8)) ?? [:])
+                return Incident(
+                    time: time,
+                    node: "\(node)",
+                    what: what,
+                    details: JSON.members(of: Array(details.utf8)) ?? [:]
+                )
             }
         }
 

@@ -32,25 +32,40 @@ package import Telemetry
     private var timeline = Timeline()
     private let startedAtUnixMs = Int(WallClock.unixTimeMs())
 
-    package private(set) lazy var reportFetcher = SingleFlight<NodeReport>(context.loop, restMs: 5) { [unowned self] in $0(monitoredNode.report) }
-    package private(set) lazy var metricsFetcher = SingleFlight<LazyResponseBody>(context.loop, restMs: 100) { [unowned self] done in
+    package private(set) lazy var reportFetcher = SingleFlight<NodeReport>(context.loop, restMs: 5) { [unowned self] in
+        $0(monitoredNode.report)
+    }
+    package private(set) lazy var metricsFetcher = SingleFlight<LazyResponseBody>(context.loop, restMs: 100) {
+        [unowned self] done in
         done(LazyResponseBody { [metrics = collectMetrics()] in Array(metrics.prometheusText.utf8) })
     }
-    package private(set) lazy var clusterSummaryFetcher = SingleFlight<ClusterSummary>(context.loop, restMs: 200) { [unowned self] done in
+    package private(set) lazy var clusterSummaryFetcher = SingleFlight<ClusterSummary>(context.loop, restMs: 200) {
+        [unowned self] done in
         queryAllMembers(.report, milliseconds: Self.reportTimeoutMs) { [self] answers in
             done(makeClusterSummary(answers.filter { $0.node != context.id }.compactMap { $0.reply?.report }))
         }
     }
-    package private(set) lazy var eventsFetcher = SingleFlight<RepliesByNode>(context.loop, restMs: 100) { [unowned self] in
+    package private(set) lazy var eventsFetcher = SingleFlight<RepliesByNode>(context.loop, restMs: 100) {
+        [unowned self] in
         queryAllMembers(.events, milliseconds: Self.reportTimeoutMs, $0)
     }
     package private(set) lazy var sessionsFetcher = makeTableFetcher(.sessions, SessionRow.columnNames)
-    package private(set) lazy var digestsFetcher = makeTableFetcher(.digests(most: MonitoringRequest.digestsMax), DigestTable.columnNames)
+    package private(set) lazy var digestsFetcher = makeTableFetcher(
+        .digests(most: MonitoringRequest.digestsMax),
+        DigestTable.columnNames
+    )
 
-    package private(set) lazy var activity: ClusterActivity = ClusterActivity(context, clients: { [unowned self] in monitoredNode.clients }) {
+    package private(set) lazy var activity: ClusterActivity = ClusterActivity(
+        context,
+        clients: { [unowned self] in monitoredNode.clients }
+    ) {
         [unowned self] request, done in
         queryAllMembers(
-            .activity(request), milliseconds: Self.tableTimeoutMs, own: { activity.handle(request, of: Int(context.id.rawValue), done: $0) }, done)
+            .activity(request),
+            milliseconds: Self.tableTimeoutMs,
+            own: { activity.handle(request, of: Int(context.id.rawValue), done: $0) },
+            done
+        )
     }
 
     package init(_ context: NodeContext, for host: any MonitoredNode) {
@@ -73,11 +88,19 @@ package import Telemetry
     private func scheduleTimelineSample() {
         context.loop.after(milliseconds: Timeline.sampleIntervalMs) { [self] in
             let report = monitoredNode.report
-            let all = monitoredNode.clients.meters.flatMap(\.meter.counters.statementsByGroup).reduce(into: StatementCounters()) { $0.add($1) }
+            let all = monitoredNode.clients.meters.flatMap(\.meter.counters.statementsByGroup).reduce(
+                into: StatementCounters()
+            ) { $0.add($1) }
             timeline.addSample(
-                all, sequence: report.isServing ? context.appliedPosition.value.sequence : nil, lagMs: report.lagMs, nowMs: EventLoop.nowMs(),
-                wallMs: Int(WallClock.unixTimeMs()))
-            if let lag = report.lagMs { context.counters.replicationLags.add(microseconds: min(lag, .max / 1000) * 1000) }
+                all,
+                sequence: report.isServing ? context.appliedPosition.value.sequence : nil,
+                lagMs: report.lagMs,
+                nowMs: EventLoop.nowMs(),
+                wallMs: Int(WallClock.unixTimeMs())
+            )
+            if let lag = report.lagMs {
+                context.counters.replicationLags.add(microseconds: min(lag, .max / 1000) * 1000)
+            }
             reconcileFailoverPause()
             scheduleTimelineSample()
         }
@@ -105,15 +128,26 @@ package import Telemetry
         metrics.blockingMs = activity.blocking?.durationMs ?? 0
         metrics.hasCutOffWrites = CutOffAlarm(context).isRaised
         metrics.diskUsage = context.probe.diskSpace.map {
-            (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
+            (
+                Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes),
+                $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin)
+            )
         }
-        metrics.journalUsage = monitoredNode.journal.map { ($0.totalBytes, $0.segments.count, settings.replication.journalBytesMax) }
-        metrics.certificateExpiryUnixMs = context.certificateSecondsLeft.map { (Int(WallClock.unixTimeMs() / 1000) + $0) * 1000 }
+        metrics.journalUsage = monitoredNode.journal.map {
+            ($0.totalBytes, $0.segments.count, settings.replication.journalBytesMax)
+        }
+        metrics.certificateExpiryUnixMs = context.certificateSecondsLeft.map {
+            (Int(WallClock.unixTimeMs() / 1000) + $0) * 1000
+        }
         return metrics
     }
 
     /// Answers a monitoring request. `done` receives nil if it fails.
-    package func handleRequest(_ inquiry: MonitoringRequest, of asker: String, done: @escaping @LoopActor @Sendable (PeerReply?) -> Void) {
+    package func handleRequest(
+        _ inquiry: MonitoringRequest,
+        of asker: String,
+        done: @escaping @LoopActor @Sendable (PeerReply?) -> Void
+    ) {
         switch inquiry {
         case .report:
             var report = monitoredNode.report
@@ -137,24 +171,38 @@ package import Telemetry
 
     var otherMembers: [Member] { context.membership.memberSet.members.filter { $0.id != context.id } }
 
-    func makePeerClient(to member: Member) -> PeerClient { PeerClient(context, member.id, monitoredNode.elections.address(of: member).description) }
+    func makePeerClient(to member: Member) -> PeerClient {
+        PeerClient(context, member.id, monitoredNode.elections.address(of: member).description)
+    }
 
     func makeClusterSummary(_ others: [NodeReport]) -> ClusterSummary {
         ClusterSummary(
-            name: context.settings.cluster.name, context.membership.memberSet, own: monitoredNode.report, others: others, sites: context.sites)
+            name: context.settings.cluster.name,
+            context.membership.memberSet,
+            own: monitoredNode.report,
+            others: others,
+            sites: context.sites
+        )
     }
 
     /// Sends a request to every member, including this node. The responses are sorted by node ID.
     package func queryAllMembers(
-        _ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
+        _ inquiry: MonitoringRequest,
+        milliseconds: Int? = nil,
+        _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
     ) {
         queryAllMembers(
-            .monitoring(inquiry), milliseconds: milliseconds ?? Self.tableTimeoutMs, own: { handleRequest(inquiry, of: "\(context.id)", done: $0) },
-            done)
+            .monitoring(inquiry),
+            milliseconds: milliseconds ?? Self.tableTimeoutMs,
+            own: { handleRequest(inquiry, of: "\(context.id)", done: $0) },
+            done
+        )
     }
 
     private func queryAllMembers(
-        _ request: PeerRequest, milliseconds: Int, own: (@escaping @LoopActor @Sendable (PeerReply?) -> Void) -> Void,
+        _ request: PeerRequest,
+        milliseconds: Int,
+        own: (@escaping @LoopActor @Sendable (PeerReply?) -> Void) -> Void,
         _ done: @escaping @LoopActor @Sendable (RepliesByNode) -> Void
     ) {
         let others = otherMembers
@@ -173,15 +221,19 @@ package import Telemetry
         context.loop.after(milliseconds: Self.tableTimeoutMs) { [id = context.id] in take(id, nil) }
     }
 
-    /// Returns a fetcher that merges a table from all nodes, with the node ID as first column. An unresponsive node gets a placeholder row.
+    /// Returns a fetcher that merges a table from all nodes, with the node ID as first column. An unresponsive node
+    /// gets a placeholder row.
     private func makeTableFetcher(_ inquiry: MonitoringRequest, _ columns: [String]) -> SingleFlight<[[String?]]> {
         let missing: [String?] = Array(repeating: nil, count: columns.count - 1) + ["(this node does not answer)"]
         return SingleFlight(context.loop, restMs: 100) { [unowned self] done in
             queryAllMembers(inquiry) { answers in
                 done(
                     answers.flatMap { node, reply in
-                        (reply?.rows ?? [missing]).filter { $0.count >= columns.count }.map { ["\(node)"] + $0.prefix(columns.count) }
-                    })
+                        (reply?.rows ?? [missing]).filter { $0.count >= columns.count }.map {
+                            ["\(node)"] + $0.prefix(columns.count)
+                        }
+                    }
+                )
             }
         }
     }

@@ -1,6 +1,7 @@
 package import EventLoop
 
-/// Coalesces and rate-limits requests for an expensive value. Each caller gets a value whose computation began after its request.
+/// Coalesces and rate-limits requests for an expensive value. Each caller gets a value whose computation began after
+/// its request.
 @LoopActor package final class SingleFlight<Value: Sendable> {
     package typealias Done = @LoopActor @Sendable (Value) -> Void
 

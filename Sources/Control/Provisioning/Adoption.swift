@@ -15,7 +15,8 @@ import Telemetry
 /// `ddbnode adopt`: moves a stopped server's data directory into a node's, and keeps what is needed to move it back in
 /// `<data>/adopted`.
 package struct Adoption {
-    private static let crashAdvice: String = "the server has crashed; start it once with its own program and my.cnf, stop it, and adopt it again"
+    private static let crashAdvice: String =
+        "the server has crashed; start it once with its own program and my.cnf, stop it, and adopt it again"
 
     private let data: String
     private let terminal: Terminal
@@ -34,23 +35,40 @@ package struct Adoption {
 
     private var programs: MariaDBPrograms { MariaDBPrograms(server: serverProgram) }
 
-    private func files(_ options: [String: String]) -> AdoptedFiles { AdoptedFiles(programs, datadir: database, options: options, savingIn: saved) }
+    private func files(_ options: [String: String]) -> AdoptedFiles {
+        AdoptedFiles(programs, datadir: database, options: options, savingIn: saved)
+    }
 
-    package func adopt(_ given: String, defaultsFile: String?, config: String?, listen: NodeAddress?) throws(CommandFailure) {
-        let datadir = realpath(given, nil).map { path in (String(cString: path), free(path)).0 } ?? Installation.absolute(given)
+    package func adopt(_ given: String, defaultsFile: String?, config: String?, listen: NodeAddress?)
+        throws(CommandFailure)
+    {
+        let datadir =
+            realpath(given, nil).map { path in (String(cString: path), free(path)).0 } ?? Installation.absolute(given)
         let configPath = config.map(Installation.absolute) ?? data + "/node.json"
         let (installed, written) = try check(datadir, configPath: configPath)
-        let file = try defaultsFile.map { path throws(CommandFailure) in try OptionFile(path: path, series: "\(written ?? installed)") }
-        if let line = file?.foreignDirectory(datadir: datadir) {
-            throw CommandFailure("\(line.place): \(line.option.name) keeps files outside the data directory; move them there, and remove the line")
+        let file = try defaultsFile.map { path throws(CommandFailure) in
+            try OptionFile(path: path, series: "\(written ?? installed)")
         }
-        let changes: SettingChanges = SettingChanges(program: serverProgram, optionFile: defaultsFile.map(Installation.absolute))
+        if let line = file?.foreignDirectory(datadir: datadir) {
+            throw CommandFailure(
+                """
+                \(line.place): \(line.option.name) keeps files outside the data directory; move them there, and remove \
+                the line
+                """
+            )
+        }
+        let changes: SettingChanges = SettingChanges(
+            program: serverProgram,
+            optionFile: defaultsFile.map(Installation.absolute)
+        )
         let oldValues: [String: String] = changes.oldValues()
         var (options, dropped) = (file ?? OptionFile()).translated(fullNames: Array(oldValues.keys)) { options in
             var settings = DatabaseSettings()
             settings.options = options
             settings.serverProgramPath = serverProgram
-            return if case .rejected(let reasons) = DatabaseOptionCheck(settings) { reasons.joined(separator: "; ") } else { nil }
+            return if case .rejected(let reasons) = DatabaseOptionCheck(settings) {
+                reasons.joined(separator: "; ")
+            } else { nil }
         }
         if file != nil { options = OptionFile.keepingCharacterSet(options, of: written ?? installed) }
         let upgrades: Bool = written != installed
@@ -68,7 +86,12 @@ package struct Adoption {
         try move(datadir, options: options, config: configPath)
         let instructions: [String]
         do throws(CommandFailure) {
-            instructions = try writeConfiguration(configPath, options, listen: listen, port: file?["port"].flatMap { UInt16($0) } ?? 3306)
+            instructions = try writeConfiguration(
+                configPath,
+                options,
+                listen: listen,
+                port: file?["port"].flatMap { UInt16($0) } ?? 3306
+            )
             dropped += try prepare(options, upgradingTo: upgrades ? installed : nil)
             let owner = listen == nil ? nil : SystemService.owner
             try? FileTree.changeOwner(of: data, user: owner?.user ?? geteuid(), group: owner?.group)
@@ -77,47 +100,75 @@ package struct Adoption {
             throw CommandFailure("\(error.message)\nThe data directory is back at \(datadir).")
         }
         let fields: [(String, JSON)] = [
-            ("config", .text(configPath)), ("data", .text(data)), ("upgraded", .boolean(upgrades)), ("dropped", .list(dropped.map { .text($0) })),
-            ("settings", .list(changed.map { .text($0) })),
+            ("config", .text(configPath)), ("data", .text(data)), ("upgraded", .boolean(upgrades)),
+            ("dropped", .list(dropped.map { .text($0) })), ("settings", .list(changed.map { .text($0) })),
         ]
         terminal.result(
-            changed + dropped + ["The files of \(datadir) are now in \(database), and the configuration is in \(configPath).", ""] + instructions + [
+            changed + dropped + [
+                "The files of \(datadir) are now in \(database), and the configuration is in \(configPath).", "",
+            ] + instructions + [
                 "", "Until a client writes, this gives them back: ddbnode adopt --undo --data \(data)",
-            ], json: .object(fields))
+            ],
+            json: .object(fields)
+        )
     }
 
     /// Changes nothing. Returns the installed server's series, and that of the files if it is known.
     private func check(_ datadir: String, configPath: String) throws(CommandFailure) -> (ServerSeries, ServerSeries?) {
-        guard !FileIO.exists(datadir + "/mysql.ibd") else { throw CommandFailure("\(datadir) belongs to MySQL 8; start it, and use ddbnode import") }
-        guard FileIO.exists(datadir + "/mysql"), FileIO.exists(datadir + "/aria_log_control") else {
-            throw CommandFailure("\(datadir) is not a MariaDB data directory, or is not readable; SELECT @@datadir shows the path", .usage)
+        guard !FileIO.exists(datadir + "/mysql.ibd") else {
+            throw CommandFailure("\(datadir) belongs to MySQL 8; start it, and use ddbnode import")
         }
-        guard !Self.isLocked(datadir + "/aria_log_control") else { throw CommandFailure("a server is running on \(datadir); stop it first") }
+        guard FileIO.exists(datadir + "/mysql"), FileIO.exists(datadir + "/aria_log_control") else {
+            throw CommandFailure(
+                "\(datadir) is not a MariaDB data directory, or is not readable; SELECT @@datadir shows the path",
+                .usage
+            )
+        }
+        guard !Self.isLocked(datadir + "/aria_log_control") else {
+            throw CommandFailure("a server is running on \(datadir); stop it first")
+        }
         if let link = Self.linkToOutsideTable(in: datadir) {
             throw CommandFailure(
-                "\(link) points to a table outside the data directory; create that table again without DATA DIRECTORY, or use ddbnode import")
+                """
+                \(link) points to a table outside the data directory; create that table again without DATA DIRECTORY, \
+                or use ddbnode import
+                """
+            )
         }
         if let link = Self.relativeLink(in: datadir) {
-            throw CommandFailure("\(link) is a relative link, which the move would break; replace it with its target, or make it absolute")
+            throw CommandFailure(
+                """
+                \(link) is a relative link, which the move would break; replace it with its target, or make it absolute
+                """
+            )
         }
-        guard !(data + "/").hasPrefix(datadir + "/") else { throw CommandFailure("--data must be outside --datadir", .usage) }
+        guard !(data + "/").hasPrefix(datadir + "/") else {
+            throw CommandFailure("--data must be outside --datadir", .usage)
+        }
         guard ((try? FileIO.entryNames(in: data)) ?? []).allSatisfy({ $0 == "lost+found" }) else {
             throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
         }
-        guard !FileIO.exists(configPath) else { throw CommandFailure("\(configPath) exists already; give another with --config") }
+        guard !FileIO.exists(configPath) else {
+            throw CommandFailure("\(configPath) exists already; give another with --config")
+        }
         guard let installed = programs.series() else {
-            throw CommandFailure("mariadbd is missing; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
+            throw CommandFailure(
+                "mariadbd is missing; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup"
+            )
         }
         let written: ServerSeries? = try? SeriesRecord.series(of: datadir)
         if let written, installed < written {
             throw CommandFailure(
-                "the files are of MariaDB \(written), and \(installed) is installed; install the newer one")
+                "the files are of MariaDB \(written), and \(installed) is installed; install the newer one"
+            )
         }
         return (installed, written)
     }
 
     private static func linkToOutsideTable(in datadir: String) -> String? {
-        func paths(in directory: String) -> [String] { ((try? FileIO.entryNames(in: directory)) ?? []).map { directory + "/" + $0 } }
+        func paths(in directory: String) -> [String] {
+            ((try? FileIO.entryNames(in: directory)) ?? []).map { directory + "/" + $0 }
+        }
         return paths(in: datadir).lazy.filter { !FileTree.isSymbolicLink($0) }.flatMap(paths).first {
             $0.hasSuffix(".isl") || FileTree.isSymbolicLink($0)
         }
@@ -141,12 +192,17 @@ package struct Adoption {
     }
 
     /// This must precede the move, because the binlog's index can have absolute paths.
-    private func recoverIfCrashed(_ datadir: String, _ options: [String: String], _ old: [String: String], isOtherSeries: Bool) throws(CommandFailure)
-    {
+    private func recoverIfCrashed(
+        _ datadir: String,
+        _ options: [String: String],
+        _ old: [String: String],
+        isOtherSeries: Bool
+    ) throws(CommandFailure) {
         let configured: [String] = [old["log_bin_index"], old["log_bin"].map { $0 + ".index" }].compactMap(\.self)
-        let indexes: [String] = (configured + ((try? FileIO.entryNames(in: datadir)) ?? []).filter { $0.hasSuffix(".index") }).map {
-            $0.hasPrefix("/") ? $0 : "\(datadir)/\($0)"
-        }
+        let indexes: [String] =
+            (configured + ((try? FileIO.entryNames(in: datadir)) ?? []).filter { $0.hasSuffix(".index") }).map {
+                $0.hasPrefix("/") ? $0 : "\(datadir)/\($0)"
+            }
         let inPlace: AdoptedFiles = AdoptedFiles(programs, datadir: datadir, options: options, savingIn: "/tmp")
         guard let (index, base) = inPlace.unclosedBinlog(among: indexes) else { return }
         guard !isOtherSeries else { throw CommandFailure(Self.crashAdvice) }
@@ -156,8 +212,11 @@ package struct Adoption {
         defer {
             // The server has created files as this user.
             let directory: String = base.hasPrefix("/") ? TextFile.parentDirectory(of: base) : datadir
-            let binlogs: [String] = ((try? FileIO.entryNames(in: directory)) ?? []).map { "\(directory)/\($0)" }.filter { $0.hasPrefix(base + ".") }
-            for path in [datadir, index] + binlogs { try? FileTree.changeOwner(of: path, user: status.st_uid, group: status.st_gid) }
+            let binlogs: [String] = ((try? FileIO.entryNames(in: directory)) ?? []).map { "\(directory)/\($0)" }.filter
+            { $0.hasPrefix(base + ".") }
+            for path in [datadir, index] + binlogs {
+                try? FileTree.changeOwner(of: path, user: status.st_uid, group: status.st_gid)
+            }
         }
         do throws(OperationFailure) { try inPlace.recover(index: index, base: base) } catch {
             throw CommandFailure("\(Self.crashAdvice). The recovery here has failed: \(error)")
@@ -182,15 +241,22 @@ package struct Adoption {
             guard rename(datadir, database) == 0 else { throw SystemError("rename \(datadir)") }
         } catch {
             try? FileTree.remove(saved)
-            let advice = [EXDEV: "choose --data on the same file system", EBUSY: "move its files into a subdirectory, and adopt that"][error.code]
+            let advice = [
+                EXDEV: "choose --data on the same file system",
+                EBUSY: "move its files into a subdirectory, and adopt that",
+            ][error.code]
             throw CommandFailure("\(error); nothing was changed; \(advice ?? "run the command as root")")
         }
         let names = (try? FileIO.entryNames(in: database)) ?? []
-        for name in names where Self.isReplicationFile(name, among: names) { rename("\(database)/\(name)", "\(saved)/files/\(name)") }
+        for name in names where Self.isReplicationFile(name, among: names) {
+            rename("\(database)/\(name)", "\(saved)/files/\(name)")
+        }
     }
 
     /// Returns a message for each login and object that will stop working.
-    private func prepare(_ options: [String: String], upgradingTo series: ServerSeries?) throws(CommandFailure) -> [String] {
+    private func prepare(_ options: [String: String], upgradingTo series: ServerSeries?) throws(CommandFailure)
+        -> [String]
+    {
         terminal.progress(series != nil ? "running mariadb-upgrade" : "checking the files")
         let found: AdoptedFiles.Findings
         do throws(OperationFailure) {
@@ -198,22 +264,33 @@ package struct Adoption {
             found = try files(options).prepareForNode()
         } catch {
             // The server's own advice would decide the last transactions without their binlog.
-            throw CommandFailure(error.description.contains("tc-heuristic-recover") ? Self.crashAdvice : error.description)
+            throw CommandFailure(
+                error.description.contains("tc-heuristic-recover") ? Self.crashAdvice : error.description
+            )
         }
         return LocalLogins.warnings(for: found.accounts).map { "\($0.message) \($0.fix)" }
             + found.rootLogins.map {
-                "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
-            } + found.orphans.map { "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost." }
+                """
+                The password of \($0) stops working, because the node reserves that account. Give applications that \
+                use it an account of their own.
+                """
+            }
+            + found.orphans.map {
+                "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost."
+            }
     }
 
     /// Returns the instructions for starting the node.
-    private func writeConfiguration(_ path: String, _ options: [String: String], listen: NodeAddress?, port: UInt16) throws(CommandFailure)
+    private func writeConfiguration(_ path: String, _ options: [String: String], listen: NodeAddress?, port: UInt16)
+        throws(CommandFailure)
         -> [String]
     {
         var text = ConfigurationText()
         if let serverProgram { text.set("database.program", serverProgram) }
         guard let listen else {
-            for (key, value) in [("role", "master"), ("data", data), ("authentication", "accounts")] { text.set(key, value) }
+            for (key, value) in [("role", "master"), ("data", data), ("authentication", "accounts")] {
+                text.set(key, value)
+            }
             text.set(ConfigurationText.asDefault("database.options"), object: options)
             do throws(SystemError) { try TextFile.replace(path, with: text.text) } catch {
                 throw CommandFailure("\(path) can't be written: \(error)")
@@ -226,15 +303,23 @@ package struct Adoption {
         text = installation.configuration(text, cluster: "ddb")
         text.set("authentication", "accounts")
         text.set(ConfigurationText.asDefault("database.options"), object: options)
-        guard let secret = try? Digests.randomHex(32) else { throw CommandFailure("the system's random source is not readable") }
-        try installation.write(text, secret: Array(secret.utf8)) { try TextFile.replace(data + "/" + StartFiles.firstStart, with: "") }
-        return installation.startInstructions + ["", "Then ddbnode token create \(data) prints the command with which other machines join."]
+        guard let secret = try? Digests.randomHex(32) else {
+            throw CommandFailure("the system's random source is not readable")
+        }
+        try installation.write(text, secret: Array(secret.utf8)) {
+            try TextFile.replace(data + "/" + StartFiles.firstStart, with: "")
+        }
+        return installation.startInstructions + [
+            "", "Then ddbnode token create \(data) prints the command with which other machines join.",
+        ]
     }
 
     // MARK: Undoing
 
     private func origin() throws(CommandFailure) -> [String] {
-        guard let fields = (try? TextFile.read(saved + "/origin"))?.split(separator: "\0").map(String.init), fields.count >= 3 else {
+        guard let fields = (try? TextFile.read(saved + "/origin"))?.split(separator: "\0").map(String.init),
+            fields.count >= 3
+        else {
             throw CommandFailure("\(data) was not created by ddbnode adopt", .usage)
         }
         return fields
@@ -242,26 +327,39 @@ package struct Adoption {
 
     package func undo() throws(CommandFailure) {
         let fields = try origin()
-        guard !Self.isLocked(database + "/aria_log_control") else { throw CommandFailure("the node is running; stop all nodes first") }
+        guard !Self.isLocked(database + "/aria_log_control") else {
+            throw CommandFailure("the node is running; stop all nodes first")
+        }
         guard ((try? FileIO.entryNames(in: fields[0])) ?? []).isEmpty else {
             throw CommandFailure("\(fields[0]) is in use again; move it away first")
         }
         let names = (try? FileIO.entryNames(in: database)) ?? []
         let binlogs = names.filter { $0.contains(/^binlog\.\d+$/) }.sorted()
         if let reason = evidenceOfWrites(binlogs) {
-            throw CommandFailure("the adoption can no longer be undone, because \(reason); use mariadb-dump to take the data out")
+            throw CommandFailure(
+                "the adoption can no longer be undone, because \(reason); use mariadb-dump to take the data out"
+            )
         }
-        let options = Dictionary(fields.dropFirst(3).compactMap { $0.wholeMatch(of: /(?s)(.+?)=(.*)/) }.map { (String($0.1), String($0.2)) }) { $1 }
-        do throws(OperationFailure) { try files(options).restoreSavedTables() } catch { throw CommandFailure(error.description) }
+        let options = Dictionary(
+            fields.dropFirst(3).compactMap { $0.wholeMatch(of: /(?s)(.+?)=(.*)/) }.map { (String($0.1), String($0.2)) }
+        ) { $1 }
+        do throws(OperationFailure) { try files(options).restoreSavedTables() } catch {
+            throw CommandFailure(error.description)
+        }
         for name in names where Self.isReplicationFile(name, among: names) || name.hasPrefix("ddbnode.") {
             FileIO.removeIfPresent("\(database)/\(name)")
         }
         try moveBack()
-        terminal.result(["The data directory is back at \(fields[0]). \(data) is no longer needed."], json: .object([("datadir", .text(fields[0]))]))
+        terminal.result(
+            ["The data directory is back at \(fields[0]). \(data) is no longer needed."],
+            json: .object([("datadir", .text(fields[0]))])
+        )
     }
 
     private func evidenceOfWrites(_ binlogs: [String]) -> String? {
-        guard ((try? FileIO.entryNames(in: data + "/journal")) ?? []).isEmpty else { return "this node has been a slave" }
+        guard ((try? FileIO.entryNames(in: data + "/journal")) ?? []).isEmpty else {
+            return "this node has been a slave"
+        }
         guard let first = binlogs.first else { return nil }
         guard first == "binlog.000001" else { return "the node has purged its first binlog" }
         guard let count = files([:]).clientTransactionCount(in: binlogs) else { return "its binlog cannot be read" }
@@ -271,8 +369,12 @@ package struct Adoption {
     private func moveBack() throws(CommandFailure) {
         let fields = try origin()
         SeriesRecord.remove(in: database)
-        guard rename(database, fields[0]) == 0 else { throw CommandFailure("\(SystemError("rename \(database) to \(fields[0])")); run this as root") }
-        for name in (try? FileIO.entryNames(in: saved + "/files")) ?? [] { rename("\(saved)/files/\(name)", "\(fields[0])/\(name)") }
+        guard rename(database, fields[0]) == 0 else {
+            throw CommandFailure("\(SystemError("rename \(database) to \(fields[0])")); run this as root")
+        }
+        for name in (try? FileIO.entryNames(in: saved + "/files")) ?? [] {
+            rename("\(saved)/files/\(name)", "\(fields[0])/\(name)")
+        }
         let owner: [UInt32] = fields[2].split(separator: ":").compactMap { UInt32($0) }
         if owner.count == 2 { try? FileTree.changeOwner(of: fields[0], user: owner[0], group: owner[1]) }
         // Without these files, a node that is started by mistake bootstraps nothing.

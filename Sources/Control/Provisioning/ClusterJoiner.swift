@@ -26,56 +26,99 @@ package struct ClusterJoiner {
     package func run(_ terminal: Terminal) throws(CommandFailure) {
         let serverVersion = try installation.check(terminal)
         guard !installation.address.isLoopback || token.issuer.isLoopback else {
-            throw CommandFailure("the other nodes cannot reach \(installation.address); give this machine's network address with --listen", .usage)
+            throw CommandFailure(
+                """
+                the other nodes cannot reach \(installation.address); give this machine's network address with --listen
+                """,
+                .usage
+            )
         }
         let grant = try TokenRedeemer(token: token).redeem(terminal)
-        if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs())) {
+        if let refusal = Self.refusal(of: grant, serverVersion: serverVersion, unixTimeMs: Int(WallClock.unixTimeMs()))
+        {
             throw CommandFailure(refusal)
         }
-        let problems: [String] = ReachabilityCheck(installation: installation, issuer: token.issuer, secret: grant.secret).problems(terminal)
+        let problems: [String] = ReachabilityCheck(
+            installation: installation,
+            issuer: token.issuer,
+            secret: grant.secret
+        ).problems(terminal)
         guard problems.isEmpty || installation.replacesFiles else {
-            let advice: String = "Open the node port in both directions, or give another address with --listen. --force joins anyway."
-            throw CommandFailure((["nothing was changed, because the nodes must reach each other:"] + problems + [advice]).joined(separator: "\n"))
+            let advice: String =
+                "Open the node port in both directions, or give another address with --listen. --force joins anyway."
+            throw CommandFailure(
+                (["nothing was changed, because the nodes must reach each other:"] + problems + [advice]).joined(
+                    separator: "\n"
+                )
+            )
         }
         problems.forEach(terminal.warn)
         var leading = ConfigurationText()
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)
-        let shared: ClusterConfiguration = grant.layers.flatMap { ClusterConfiguration(releasedText: $0.cluster) } ?? .init()
+        let shared: ClusterConfiguration =
+            grant.layers.flatMap { ClusterConfiguration(releasedText: $0.cluster) } ?? .init()
         let hasOwnBackups: Bool = !installation.isWitness && shared[ClusterKeys.repository] == nil
-        var configuration = installation.configuration(leading, cluster: token.clusterName, options: grant.layers?.options ?? grant.databaseOptions)
+        var configuration = installation.configuration(
+            leading,
+            cluster: token.clusterName,
+            options: grant.layers?.options ?? grant.databaseOptions
+        )
         configuration.inherit(
             (grant.layers?.settings ?? grant.settings).filter { key, _ in
                 ClusterKeys.backupAccess.contains(key)
                     ? hasOwnBackups : !installation.isWitness || key != "authentication" && !key.hasPrefix("mysql.")
-            })
+            }
+        )
         let settings: NodeSettings = try installation.write(
-            configuration, secret: grant.secret, files: hasOwnBackups ? grant.files : [:], cluster: shared)
+            configuration,
+            secret: grant.secret,
+            files: hasOwnBackups ? grant.files : [:],
+            cluster: shared
+        )
         installation.warnAboutRepository(settings.backup, terminal)
         let cluster = try installation.start(terminal)
-        let outcome = cluster.map { ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0) }
+        let outcome = cluster.map {
+            ["This machine is node \($0.reportedBy) of the cluster \($0.name).", ""] + StatusScreen.lines($0)
+        }
         let fields: [(String, JSON)] = [
-            ("cluster", .text(token.clusterName)), ("started", .boolean(cluster != nil)), ("node", .number(cluster?.reportedBy)),
+            ("cluster", .text(token.clusterName)), ("started", .boolean(cluster != nil)),
+            ("node", .number(cluster?.reportedBy)),
         ]
         terminal.result(
             ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath).", ""]
-                + (outcome ?? installation.startInstructions), json: .object(installation.json + fields))
+                + (outcome ?? installation.startInstructions),
+            json: .object(installation.json + fields)
+        )
     }
 
     /// Returns the reason why this machine cannot join, or nil if it can.
     ///
     /// - Parameter serverVersion: nil for a witness.
     static func refusal(of grant: JoinGrant, serverVersion: String?, unixTimeMs: Int) -> String? {
-        guard grant.protocols.overlaps(Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number)) else {
-            return "incompatible version: the cluster runs ddbnode \(grant.version), and this is \(DDBVersion.text); install the cluster's release"
+        guard
+            grant.protocols.overlaps(
+                Int(ProtocolVersion.oldestSupported.number)...Int(ProtocolVersion.newestSupported.number)
+            )
+        else {
+            return
+                """
+                incompatible version: the cluster runs ddbnode \(grant.version), and this is \(DDBVersion.text); \
+                install the cluster's release
+                """
         }
-        if let own = serverVersion.flatMap({ ServerSeries(version: $0) }), let needed = ServerSeries(version: grant.databaseVersion), own < needed {
+        if let own = serverVersion.flatMap({ ServerSeries(version: $0) }),
+            let needed = ServerSeries(version: grant.databaseVersion), own < needed
+        {
             return "incompatible version: the cluster runs MariaDB \(needed), and this machine has \(own); "
                 + "a new node needs that series or a later one in order to take a snapshot"
         }
         let offsetSeconds = (unixTimeMs - grant.unixTimeMs) / 1000
         guard abs(offsetSeconds) > clockOffsetSecondsMax else { return nil }
-        return "this machine's clock is \(abs(offsetSeconds)) s \(offsetSeconds > 0 ? "ahead of" : "behind") the cluster's; "
-            + "synchronize both with NTP (timedatectl set-ntp true), and join again"
+        return
+            """
+            this machine's clock is \(abs(offsetSeconds)) s \(offsetSeconds > 0 ? "ahead of" : "behind") the \
+            cluster's; synchronize both with NTP (timedatectl set-ntp true), and join again
+            """
     }
 }

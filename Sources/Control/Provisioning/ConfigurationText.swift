@@ -11,7 +11,9 @@ struct ConfigurationText {
 
     mutating func set(_ key: String, json: String) { set(Self.path(key), json: json) }
 
-    mutating func set(_ key: String, _ value: some CustomStringConvertible) { set(key, json: Self.quoted(value.description)) }
+    mutating func set(_ key: String, _ value: some CustomStringConvertible) {
+        set(key, json: Self.quoted(value.description))
+    }
 
     mutating func set(_ key: String, object: [String: String]) {
         entries.removeAll { $0.path.starts(with: Self.path(key)) }
@@ -20,10 +22,14 @@ struct ConfigurationText {
 
     /// Adds the settings of another node or cluster, each as JSON. All that a cluster may change become defaults.
     mutating func inherit(_ settings: [String: String]) {
-        for (key, json) in settings.sorted(by: <) { set(key == "authentication" ? key : Self.asDefault(key), json: json) }
+        for (key, json) in settings.sorted(by: <) {
+            set(key == "authentication" ? key : Self.asDefault(key), json: json)
+        }
     }
 
-    private mutating func set(_ path: [String], json: String) { entries = entries.filter { $0.path != path } + [(path, json)] }
+    private mutating func set(_ path: [String], json: String) {
+        entries = entries.filter { $0.path != path } + [(path, json)]
+    }
 
     private static func path(_ key: String) -> [String] { key.split(separator: ".").map(String.init) }
 
@@ -39,7 +45,9 @@ struct ConfigurationText {
         var seen: Set<String> = []
         let members: [String] = entries.filter { seen.insert($0.path[depth]).inserted }.map { first in
             let name: String = first.path[depth]
-            let value: String = first.path.count == depth + 1 ? first.value : object(entries.filter { $0.path[depth] == name }, depth: depth + 1)
+            let value: String =
+                first.path.count == depth + 1
+                ? first.value : object(entries.filter { $0.path[depth] == name }, depth: depth + 1)
             return "\(indent)    \(quoted(name)): \(value)"
         }
         return "{\n" + members.joined(separator: ",\n") + "\n\(indent)}"

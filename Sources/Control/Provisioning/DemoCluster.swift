@@ -6,7 +6,8 @@ import NodeConfig
 import SystemIO
 import Telemetry
 
-/// `ddbnode demo`: runs three nodes and a gateway on loopback until it is interrupted, and starts each again if it ends.
+/// `ddbnode demo`: runs three nodes and a gateway on loopback until it is interrupted, and starts each again if it
+/// ends.
 package final class DemoCluster {
     private static let restartDelay: Duration = .seconds(5)
     private static let startTimeout: Duration = .seconds(180)
@@ -27,10 +28,14 @@ package final class DemoCluster {
         self.terminal = terminal
     }
 
-    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress { NodeAddress(host: "127.0.0.1", port: firstPort - 1 + UInt16(id) + offset) }
+    private func address(_ id: Int, offset: UInt16 = 0) -> NodeAddress {
+        NodeAddress(host: "127.0.0.1", port: firstPort - 1 + UInt16(id) + offset)
+    }
     private var gatewayAddress: NodeAddress { address(Self.gatewayID, offset: MySQLSettings.portOffset) }
     private func name(_ id: Int) -> String { id == Self.gatewayID ? "The gateway" : "Node \(id)" }
-    private func dataPath(_ id: Int) -> String { id == Self.gatewayID ? "\(directory)/gateway" : "\(directory)/node\(id)" }
+    private func dataPath(_ id: Int) -> String {
+        id == Self.gatewayID ? "\(directory)/gateway" : "\(directory)/node\(id)"
+    }
     private func logPath(_ id: Int) -> String { dataPath(id) + ".log" }
 
     package func run() throws(CommandFailure) {
@@ -53,7 +58,9 @@ package final class DemoCluster {
         while !isInterrupted() {
             for (id, node) in nodes where node.hasEnded {
                 let delay: Int64 = Self.restartDelay.components.seconds
-                terminal.say("\(name(id)) ended with exit code \(node.reap().shellCode). It starts again in \(delay) s.")
+                terminal.say(
+                    "\(name(id)) ended with exit code \(node.reap().shellCode). It starts again in \(delay) s."
+                )
                 nodes[id] = nil
                 endedAt[id] = .now
             }
@@ -97,8 +104,12 @@ package final class DemoCluster {
 
     private func roleArguments(_ id: Int) -> [String] {
         let master: [String] = ["--master", "\(address(1))"]
-        guard id != Self.gatewayID else { return ["--role", "gateway", "--mysql-listen", "\(gatewayAddress)", "--http-listen", "off"] + master }
-        return (id == 1 ? ["--role", "master"] : ["--role", "slave"] + master) + ["--id", "\(id)", "--listen", "\(address(id))"]
+        guard id != Self.gatewayID else {
+            return ["--role", "gateway", "--mysql-listen", "\(gatewayAddress)", "--http-listen", "off"] + master
+        }
+        return (id == 1 ? ["--role", "master"] : ["--role", "slave"] + master) + [
+            "--id", "\(id)", "--listen", "\(address(id))",
+        ]
     }
 
     /// Returns false if the user interrupts the wait.
@@ -111,9 +122,12 @@ package final class DemoCluster {
             if working >= 3, overview?.gateways.isEmpty == false { return true }
             terminal.progress("\(working) of 3 nodes are ready")
             if isInterrupted() { return false }
-            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil) else { continue }
+            guard let failed = nodes.first(where: \.value.hasEnded)?.key ?? (ContinuousClock.now > deadline ? 1 : nil)
+            else { continue }
             let lines: String = FileIO.lastLines(of: logPath(failed), count: 5).joined(separator: "\n")
-            throw CommandFailure("the cluster did not start. The log of \(name(failed).lowercased()) ends with:\n" + lines)
+            throw CommandFailure(
+                "the cluster did not start. The log of \(name(failed).lowercased()) ends with:\n" + lines
+            )
         }
     }
 
@@ -121,10 +135,14 @@ package final class DemoCluster {
         let sql = (1...3).map { "\(address($0, offset: MySQLSettings.portOffset).port)" }
         let processes = (1...3).map { "node \($0) is \(nodes[$0]?.pid ?? 0)" }.joined(separator: ", ")
         terminal.say([
-            "The cluster is ready. Its gateway accepts SQL on port \(gatewayAddress.port), and its nodes on \(sql.joined(separator: ", ")).",
+            """
+            The cluster is ready. Its gateway accepts SQL on port \(gatewayAddress.port), and its nodes on \
+            \(sql.joined(separator: ", ")).
+            """,
             "They ask for no password. In another terminal, try:", "",
-            "  mariadb -h 127.0.0.1 -P \(gatewayAddress.port)", "  ddbnode status \(address(2))", "  ddbnode switchover \(address(2))",
-            "  kill -9 <process>    (\(processes))", "", "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
+            "  mariadb -h 127.0.0.1 -P \(gatewayAddress.port)", "  ddbnode status \(address(2))",
+            "  ddbnode switchover \(address(2))", "  kill -9 <process>    (\(processes))", "",
+            "The dashboard is at http://\(address(2, offset: HTTPSettings.portOffset))/.",
             "Press Ctrl-C to stop the cluster\(keptDirectory == nil ? " and delete its data" : "").",
         ])
     }

@@ -24,14 +24,17 @@ package struct FirstStart: Sendable {
         tar -C "$ddbnode_script" --exclude=./posix --exclude=./right --exclude=./localtime -ch . | tar -C "$zones" -x
         \(timeZonesProgram) "$zones" 2>/dev/null | docker_process_sql >/dev/null
         """
-    private static let decompressors: [String: String] = [".sql": "cat", ".sql.gz": "gzip -dc", ".sql.xz": "xz -dc", ".sql.zst": "zstd -dc"]
+    private static let decompressors: [String: String] = [
+        ".sql": "cat", ".sql.gz": "gzip -dc", ".sql.xz": "xz -dc", ".sql.zst": "zstd -dc",
+    ]
     /// The first arguments are the program, the data directory, the default database and the script. Shell scripts may
     /// call `docker_process_sql` and the other helpers of the official image.
     private static let shellPrelude: String = """
         set -eo pipefail; ddbnode_program=$0 ddbnode_data=$1 ddbnode_database=$2 ddbnode_script=$3; set --
         docker_process_sql() {
             local word words=(${ddbnode_database:+"--database=$ddbnode_database"})
-            for word; do [[ $word == --dont-use-mysql-root-password || $word == --binary-mode ]] || words+=("$word"); done
+            for word; do [[ $word == --dont-use-mysql-root-password || $word == --binary-mode ]] || words+=("$word"); \
+        done
             "$ddbnode_program" console "$ddbnode_data/" "${words[@]}"
         }
         mysql=(docker_process_sql)
@@ -78,7 +81,9 @@ package struct FirstStart: Sendable {
         for name in InitialAccounts.ignoredNames where environment.names.contains(name) {
             log.warning("this variable of the official image has no effect", ["name": name])
         }
-        do throws(SystemError) { try Self.record(accounts, in: data) } catch { throw CommandFailure("the data directory can't be used: \(error)") }
+        do throws(SystemError) { try Self.record(accounts, in: data) } catch {
+            throw CommandFailure("the data directory can't be used: \(error)")
+        }
         if let password = accounts.generatedRootPassword { log.notice("GENERATED ROOT PASSWORD: \(password)") }
         if settings.authentication == .none, !accounts.statements.isEmpty {
             log.warning("authentication is \"none\", so clients need no password; set DDBNODE_AUTHENTICATION=accounts")
@@ -87,8 +92,13 @@ package struct FirstStart: Sendable {
 
     static func record(_ accounts: InitialAccounts?, in data: String) throws(SystemError) {
         try FileIO.createDirectories(data, mode: 0o700)
-        if let password = accounts?.generatedRootPassword { try TextFile.replace(data + "/" + passwordFileName, with: password) }
-        try TextFile.replace(data + "/" + StartFiles.firstStart, with: (accounts?.statements ?? []).map { $0 + "\n" }.joined())
+        if let password = accounts?.generatedRootPassword {
+            try TextFile.replace(data + "/" + passwordFileName, with: password)
+        }
+        try TextFile.replace(
+            data + "/" + StartFiles.firstStart,
+            with: (accounts?.statements ?? []).map { $0 + "\n" }.joined()
+        )
     }
 
     /// Blocks until the work is done. Returns an error message or nil.
@@ -108,13 +118,20 @@ package struct FirstStart: Sendable {
             let paths: [String] = [statementsPath] + timeZoneSources + names.map { scriptsDirectory + "/" + $0 }
             for path in paths where !finished.contains(path) {
                 guard let command = Self.command(for: path) else {
-                    log.warning("ignoring a file that is not a .sh, .sql, .sql.gz, .sql.xz or .sql.zst script", ["file": path])
+                    log.warning(
+                        "ignoring a file that is not a .sh, .sql, .sql.gz, .sql.xz or .sql.zst script",
+                        ["file": path]
+                    )
                     continue
                 }
                 log.notice("running a first-start script", ["file": path])
                 let schema: String = path == statementsPath ? "" : path == Self.timeZonesPath ? "mysql" : database ?? ""
                 let arguments: [String] = [ProcessEnvironment.programPath, data, schema, path]
-                var script: ProcessCommand = ProcessCommand("bash", ["-c", Self.shellPrelude + command] + arguments, environment: variables)
+                var script: ProcessCommand = ProcessCommand(
+                    "bash",
+                    ["-c", Self.shellPrelude + command] + arguments,
+                    environment: variables
+                )
                 script.environment["PATH"] = ProgramPath.directories.joined(separator: ":")
                 if let socket { script.environment["MYSQL_UNIX_PORT"] = socket }
                 let code: Int32 = try ChildProcess(script).reap().shellCode
@@ -122,7 +139,10 @@ package struct FirstStart: Sendable {
                     log.warning("the time zone tables could not be loaded; load them with \(Self.timeZonesProgram)")
                 } else if code != 0 {
                     return
-                        "the first-start script \(path) failed with exit code \(code); correct it and start the node again, which resumes at that script"
+                        """
+                        the first-start script \(path) failed with exit code \(code); correct it and start the node \
+                        again, which resumes at that script
+                        """
                 }
                 finished.append(path)
                 try TextFile.replace(progressPath, with: finished.joined(separator: "\0"))
@@ -137,7 +157,9 @@ package struct FirstStart: Sendable {
     /// Without the time zone tables, `CONVERT_TZ()` returns NULL for a named zone.
     private var timeZoneSources: [String] {
         guard loadsTimeZones, !FileIO.exists(data + "/" + StartFiles.restored) else { return [] }
-        if FileIO.exists(Self.timeZonesPath), ProgramPath.find(Self.timeZonesProgram) != nil { return [Self.timeZonesPath] }
+        if FileIO.exists(Self.timeZonesPath), ProgramPath.find(Self.timeZonesProgram) != nil {
+            return [Self.timeZonesPath]
+        }
         log.warning("the time zone tables stay empty; they need the packages tzdata and mariadb-client")
         return []
     }
@@ -145,6 +167,8 @@ package struct FirstStart: Sendable {
     private static func command(for path: String) -> String? {
         if path == timeZonesPath { return timeZonesCommand }
         if path.hasSuffix(".sh") { return (access(path, X_OK) == 0 ? "" : ". ") + "\"$ddbnode_script\"" }
-        return decompressors.first { path.hasSuffix($0.key) }.map { "\($0.value) <\"$ddbnode_script\" | docker_process_sql >/dev/null" }
+        return decompressors.first { path.hasSuffix($0.key) }.map {
+            "\($0.value) <\"$ddbnode_script\" | docker_process_sql >/dev/null"
+        }
     }
 }

@@ -23,17 +23,25 @@ package struct GatewayJoiner {
     package init(_ installation: Installation, token: JoinToken, socket: String?) {
         self.installation = installation
         self.token = token
-        socketPath = socket == "off" ? nil : socket.map(Installation.absolute) ?? (geteuid() == 0 ? Self.defaultSocketPath : nil)
+        socketPath =
+            socket == "off" ? nil : socket.map(Installation.absolute) ?? (geteuid() == 0 ? Self.defaultSocketPath : nil)
     }
 
     private var listen: String { installation.mysqlListen ?? GatewaySettings.defaultAddress.description }
     private var keyPath: String { installation.dataPath + "/gateway.key" }
 
     /// Returns the key, and the addresses of the members.
-    package static func fetchKey(_ token: JoinToken, _ terminal: Terminal) throws(CommandFailure) -> (key: String, members: [String]) {
+    package static func fetchKey(_ token: JoinToken, _ terminal: Terminal) throws(CommandFailure) -> (
+        key: String, members: [String]
+    ) {
         guard token.isForGateways else {
             throw CommandFailure(
-                "this token yields the cluster's secret, which a gateway must not have; run ddbnode token create --gateway on a node", .usage)
+                """
+                this token yields the cluster's secret, which a gateway must not have; run ddbnode token create \
+                --gateway on a node
+                """,
+                .usage
+            )
         }
         let grant: JoinGrant = try TokenRedeemer(token: token).redeem(terminal)
         guard let key = GatewayKey(text: String(decoding: grant.secret, as: UTF8.self)) else {
@@ -59,22 +67,34 @@ package struct GatewayJoiner {
             throw CommandFailure("the configuration would be invalid:\n\(problems)", .usage)
         } catch {
             throw CommandFailure(
-                "the gateway's files can't be written: \(error); run the command as root, or choose your own paths with --config and --data")
+                """
+                the gateway's files can't be written: \(error); run the command as root, or choose your own paths with \
+                --config and --data
+                """
+            )
         }
         let starts: Bool = installation.startsService && SystemService.isAvailable
         if starts {
             try SystemService.start()
             try Self.awaitService(data: installation.dataPath, terminal)
         }
-        let addresses: String = [listen == "off" ? nil : listen, socketPath].compactMap(\.self).joined(separator: " and ")
+        let addresses: String = [listen == "off" ? nil : listen, socketPath].compactMap(\.self).joined(
+            separator: " and "
+        )
         terminal.result(
-            ["The configuration is in \(installation.configPath). Applications reach the cluster \(token.clusterName) at \(addresses)."]
+            [
+                """
+                The configuration is in \(installation.configPath). Applications reach the cluster \
+                \(token.clusterName) at \(addresses).
+                """
+            ]
                 + (starts ? [] : [""] + installation.startInstructions),
             json: .object([
-                ("config", .text(installation.configPath)), ("data", .text(installation.dataPath)), ("mysql", .text(listen)),
-                ("socket", .text(socketPath)), ("cluster", .text(token.clusterName)), ("key", .text(GatewayKey(text: key)?.id)),
-                ("started", .boolean(starts)),
-            ]))
+                ("config", .text(installation.configPath)), ("data", .text(installation.dataPath)),
+                ("mysql", .text(listen)), ("socket", .text(socketPath)), ("cluster", .text(token.clusterName)),
+                ("key", .text(GatewayKey(text: key)?.id)), ("started", .boolean(starts)),
+            ])
+        )
     }
 
     /// Waits until a master has admitted the gateway.
@@ -91,14 +111,24 @@ package struct GatewayJoiner {
 
     private func check() throws(CommandFailure) {
         guard !FileIO.exists(installation.dataPath + "/" + StartFiles.state) else {
-            throw CommandFailure("\(installation.dataPath) is the data directory of a node, and nothing was changed; give another with --data")
+            throw CommandFailure(
+                """
+                \(installation.dataPath) is the data directory of a node, and nothing was changed; give another with \
+                --data
+                """
+            )
         }
         try installation.checkPaths()
         // A gateway that is to get a new key still has its port.
-        guard !FileIO.exists(keyPath), let address = NodeAddress(listen), let error = LocalNetwork.bindError(address) else { return }
+        guard !FileIO.exists(keyPath), let address = NodeAddress(listen), let error = LocalNetwork.bindError(address)
+        else { return }
         throw CommandFailure(
-            "cannot listen on \(address): \(error.reason); if the MariaDB server on this machine is being imported, add --mysql-listen 127.0.0.1:3307 --mysql-socket off, "
-                + "and run ddbnode gateway take-over later; otherwise stop that server, or choose another address")
+            """
+            cannot listen on \(address): \(error.reason); if the MariaDB server on this machine is being imported, add \
+            --mysql-listen 127.0.0.1:3307 --mysql-socket off, and run ddbnode gateway take-over later; otherwise stop \
+            that server, or choose another address
+            """
+        )
     }
 
     /// Writes the configuration last, so that the command can be repeated after a failure.

@@ -15,26 +15,36 @@ struct InitialAccounts {
     private(set) var loadsTimeZones: Bool = false
 
     /// The official image gives these variables a meaning that a node has no use for.
-    static let ignoredNames: [String] = ["MARIADB_MYSQL_LOCALHOST_USER", "MARIADB_MYSQL_LOCALHOST_GRANTS", "MARIADB_HEALTHCHECK_GRANTS"]
+    static let ignoredNames: [String] = [
+        "MARIADB_MYSQL_LOCALHOST_USER", "MARIADB_MYSQL_LOCALHOST_GRANTS", "MARIADB_HEALTHCHECK_GRANTS",
+    ]
     private static let aliasedNames: [String] = [
         "ROOT_HOST", "DATABASE", "USER", "PASSWORD", "ROOT_PASSWORD", "RANDOM_ROOT_PASSWORD", "INITDB_SKIP_TZINFO",
     ]
     private static let plainNames: [String] = [
-        "PASSWORD_HASH", "ROOT_PASSWORD_HASH", "USER_HOST", "REPLICATION_USER", "REPLICATION_PASSWORD", "REPLICATION_PASSWORD_HASH",
+        "PASSWORD_HASH", "ROOT_PASSWORD_HASH", "USER_HOST", "REPLICATION_USER", "REPLICATION_PASSWORD",
+        "REPLICATION_PASSWORD_HASH",
     ]
 
-    static func passwordHash(_ password: String) -> String { "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased() }
+    static func passwordHash(_ password: String) -> String {
+        "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
+    }
 
-    init(administrator user: String, password: String) { addAccount(user, "%", hash: Self.passwordHash(password), grant: "*.*", mayGrant: true) }
+    init(administrator user: String, password: String) {
+        addAccount(user, "%", hash: Self.passwordHash(password), grant: "*.*", mayGrant: true)
+    }
 
     /// Reads the variables of the official MariaDB image. Source: its `docker-entrypoint.sh`.
     init(_ environment: EnvironmentVariables) throws(EnvironmentVariables.Failure) {
         // Applications use names such as MYSQL_USER too, so that prefix counts only together with a choice of root
         // password.
         let rootNames = [
-            "ROOT_PASSWORD", "ROOT_PASSWORD_FILE", "ROOT_PASSWORD_HASH", "ROOT_PASSWORD_HASH_FILE", "RANDOM_ROOT_PASSWORD", "ALLOW_EMPTY_PASSWORD",
+            "ROOT_PASSWORD", "ROOT_PASSWORD_FILE", "ROOT_PASSWORD_HASH", "ROOT_PASSWORD_HASH_FILE",
+            "RANDOM_ROOT_PASSWORD", "ALLOW_EMPTY_PASSWORD",
         ]
-        let readsAliases = rootNames.contains { environment.names.contains("MYSQL_" + $0) || environment.names.contains("MARIADB_" + $0) }
+        let readsAliases = rootNames.contains {
+            environment.names.contains("MYSQL_" + $0) || environment.names.contains("MARIADB_" + $0)
+        }
         func value(_ name: String) throws(EnvironmentVariables.Failure) -> String? {
             if let found = try environment.read("MARIADB_" + name) { return found.value }
             return readsAliases ? try environment.read("MYSQL_" + name)?.value : nil
@@ -42,13 +52,18 @@ struct InitialAccounts {
         func hash(_ name: String) throws(EnvironmentVariables.Failure) -> String? {
             guard let hash = try value(name + "_HASH") else { return try value(name).map(Self.passwordHash) }
             guard hash.utf8.count == 41, hash.first == "*", hash.dropFirst().allSatisfy(\.isHexDigit) else {
-                throw EnvironmentVariables.Failure("MARIADB_\(name)_HASH", "must be the result of SELECT PASSWORD('…'): * and 40 hexadecimal digits")
+                throw EnvironmentVariables.Failure(
+                    "MARIADB_\(name)_HASH",
+                    "must be the result of SELECT PASSWORD('…'): * and 40 hexadecimal digits"
+                )
             }
             return hash
         }
         guard try environment.read("MARIADB_MASTER_HOST") == nil else {
             throw EnvironmentVariables.Failure(
-                "MARIADB_MASTER_HOST", "a node cannot be another server's replica; use DDBNODE_MASTER to join a cluster, or ddbnode import")
+                "MARIADB_MASTER_HOST",
+                "a node cannot be another server's replica; use DDBNODE_MASTER to join a cluster, or ddbnode import"
+            )
         }
         scriptVariables = ["MARIADB_ROOT_HOST": "%", "MYSQL_ROOT_HOST": "%", "MARIADB_USER_HOST": "%"]
         for name in Self.aliasedNames + Self.plainNames {
@@ -62,7 +77,9 @@ struct InitialAccounts {
         if try value("RANDOM_ROOT_PASSWORD") != nil {
             generatedRootPassword = try? Digests.randomHex(16)
             rootHash = generatedRootPassword.map(Self.passwordHash)
-        } else if rootHash == nil, try value("ALLOW_EMPTY_ROOT_PASSWORD") != nil || environment.names.contains("MYSQL_ALLOW_EMPTY_PASSWORD") {
+        } else if rootHash == nil,
+            try value("ALLOW_EMPTY_ROOT_PASSWORD") != nil || environment.names.contains("MYSQL_ALLOW_EMPTY_PASSWORD")
+        {
             rootHash = ""
         }
         if let rootHash { addRoot(host: try value("ROOT_HOST") ?? "%", hash: rootHash) }
@@ -77,14 +94,29 @@ struct InitialAccounts {
         }
         guard let user = try value("USER") else { return }
         guard user != "root" else {
-            throw EnvironmentVariables.Failure("MARIADB_USER", "must not be root; MARIADB_ROOT_PASSWORD creates that account")
+            throw EnvironmentVariables.Failure(
+                "MARIADB_USER",
+                "must not be root; MARIADB_ROOT_PASSWORD creates that account"
+            )
         }
-        guard let userHash = try hash("PASSWORD") else { throw EnvironmentVariables.Failure("MARIADB_USER", "needs MARIADB_PASSWORD too") }
+        guard let userHash = try hash("PASSWORD") else {
+            throw EnvironmentVariables.Failure("MARIADB_USER", "needs MARIADB_PASSWORD too")
+        }
         // In a grant, `_` and `%` in a database name are wildcards.
         let pattern = database.map {
-            String(String.UnicodeScalarView($0.unicodeScalars.flatMap { "_%\\".unicodeScalars.contains($0) ? ["\\", $0] : [$0] }))
+            String(
+                String.UnicodeScalarView(
+                    $0.unicodeScalars.flatMap { "_%\\".unicodeScalars.contains($0) ? ["\\", $0] : [$0] }
+                )
+            )
         }
-        addAccount(user, try value("USER_HOST") ?? "%", hash: userHash, grant: pattern.map { Quoting.identifier($0) + ".*" }, mayGrant: false)
+        addAccount(
+            user,
+            try value("USER_HOST") ?? "%",
+            hash: userHash,
+            grant: pattern.map { Quoting.identifier($0) + ".*" },
+            mayGrant: false
+        )
     }
 
     private mutating func addRoot(host: String, hash: String) {
@@ -96,6 +128,8 @@ struct InitialAccounts {
     private mutating func addAccount(_ user: String, _ host: String, hash: String, grant: String?, mayGrant: Bool) {
         let account = Quoting.identifier(user) + "@" + Quoting.identifier(host)
         statements.append("CREATE USER IF NOT EXISTS \(account) IDENTIFIED BY PASSWORD '\(hash)';")
-        if let grant { statements.append("GRANT ALL PRIVILEGES ON \(grant) TO \(account)\(mayGrant ? " WITH GRANT OPTION" : "");") }
+        if let grant {
+            statements.append("GRANT ALL PRIVILEGES ON \(grant) TO \(account)\(mayGrant ? " WITH GRANT OPTION" : "");")
+        }
     }
 }

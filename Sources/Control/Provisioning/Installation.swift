@@ -81,32 +81,61 @@ package struct Installation {
     func check(_ terminal: Terminal, allowing others: [String] = []) throws(CommandFailure) -> String? {
         guard
             ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(
-                (["lost+found"] + Self.seededFiles + ConfigurationFile.fileNames + others).contains)
+                (["lost+found"] + Self.seededFiles + ConfigurationFile.fileNames + others).contains
+            )
         else {
             throw CommandFailure(
-                "the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or give another with --data")
+                """
+                the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or \
+                give another with --data
+                """
+            )
         }
         try checkPaths()
         try checkPorts()
         guard !isWitness else { return nil }
         let programs: MariaDBPrograms = MariaDBPrograms(server: serverProgram)
         guard let version = programs.serverVersion() else {
-            throw CommandFailure("mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client mariadb-backup")
+            throw CommandFailure(
+                """
+                mariadbd is missing or does not run; install it: apt-get install mariadb-server-core mariadb-client \
+                mariadb-backup
+                """
+            )
         }
-        if (try? programs.backup()) == nil { terminal.warn("snapshots need mariadb-backup: apt-get install mariadb-backup") }
+        if (try? programs.backup()) == nil {
+            terminal.warn("snapshots need mariadb-backup: apt-get install mariadb-backup")
+        }
         if SystemService.isDatabaseConfined {
-            terminal.warn("AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the manual's Install page")
+            terminal.warn(
+                """
+                AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the \
+                manual's Install page
+                """
+            )
         }
         return version
     }
 
     func checkPaths() throws(CommandFailure) {
         guard replacesFiles || !FileIO.exists(configPath) else {
-            throw CommandFailure("\(configPath) exists already, and nothing was changed; replace it with --force, or give another with --config")
-        }
-        if startsService, SystemService.isAvailable, let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) }) {
             throw CommandFailure(
-                "the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give --no-start", .usage)
+                """
+                \(configPath) exists already, and nothing was changed; replace it with --force, or give another with \
+                --config
+                """
+            )
+        }
+        if startsService, SystemService.isAvailable,
+            let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) })
+        {
+            throw CommandFailure(
+                """
+                the service's sandbox cannot use \(path); choose a plain path under /etc, /srv or /var/lib, or give \
+                --no-start
+                """,
+                .usage
+            )
         }
     }
 
@@ -124,7 +153,8 @@ package struct Installation {
             throw CommandFailure(
                 error.code == EADDRINUSE
                     ? "the port \(wanted) is taken: it is in use by \(user); stop that, or choose another with \(flag)"
-                    : "cannot listen on \(wanted): \(error.reason); give an address of this machine with \(flag)")
+                    : "cannot listen on \(wanted): \(error.reason); give an address of this machine with \(flag)"
+            )
         }
     }
 
@@ -133,7 +163,9 @@ package struct Installation {
     /// Returns the settings that depend on this machine.
     ///
     /// - Parameter options: the cluster's `database.options`, whose sizes are replaced.
-    func configuration(_ leading: ConfigurationText, cluster: String, options: [String: String] = [:]) -> ConfigurationText {
+    func configuration(_ leading: ConfigurationText, cluster: String, options: [String: String] = [:])
+        -> ConfigurationText
+    {
         var text = leading
         if bindHost != address.host { text.set("advertise", address) }
         for (key, _, listen) in listeners {
@@ -166,7 +198,10 @@ package struct Installation {
     ///   - seed: writes the initial files of the data directory.
     /// - Returns: the settings as the node will read them.
     @discardableResult func write(
-        _ given: ConfigurationText, secret: [UInt8], files: [String: [UInt8]] = [:], cluster: ClusterConfiguration = ClusterConfiguration(),
+        _ given: ConfigurationText,
+        secret: [UInt8],
+        files: [String: [UInt8]] = [:],
+        cluster: ClusterConfiguration = ClusterConfiguration(),
         seed: () throws -> Void = {}
     ) throws(CommandFailure) -> NodeSettings {
         var configuration: ConfigurationText = given
@@ -179,7 +214,11 @@ package struct Installation {
             if cluster != ClusterConfiguration() { try ConfigurationFile(in: dataPath).store(cluster) }
             try seed()
             // The reader of a secret file drops one line ending.
-            try replace(companionPath("secret"), with: secret + Array((secret.last == 0x0D ? "\r\n" : "\n").utf8), mode: 0o600)
+            try replace(
+                companionPath("secret"),
+                with: secret + Array((secret.last == 0x0D ? "\r\n" : "\n").utf8),
+                mode: 0o600
+            )
             var copies: [String] = []
             for (key, _, name) in BackupSettings.fileKeys {
                 guard let contents = files[key] else { continue }
@@ -200,14 +239,21 @@ package struct Installation {
             let settings: NodeSettings = SettingsSource(file: configPath).loadValidPartsOfNode()
             if SystemService.isAvailable, [configPath, dataPath].allSatisfy(SystemService.canUse) {
                 try SystemService.configure(
-                    config: configPath, data: dataPath, secret: companionPath("secret"),
-                    repository: settings.backup.isInBucket ? nil : settings.backup.repository)
+                    config: configPath,
+                    data: dataPath,
+                    secret: companionPath("secret"),
+                    repository: settings.backup.isInBucket ? nil : settings.backup.repository
+                )
             }
             return settings
         } catch let error as SystemError where error.code == EACCES || error.code == EPERM {
             throw CommandFailure("\(error); run the command as root, or choose your own paths with --config and --data")
-        } catch let problems as ConfigProblems { throw CommandFailure("the configuration would be invalid:\n\(problems)", .usage) } catch {
-            throw CommandFailure("the node's files can't be written: \((error as? IssuedTokens.Failure)?.reason ?? "\(error)")")
+        } catch let problems as ConfigProblems {
+            throw CommandFailure("the configuration would be invalid:\n\(problems)", .usage)
+        } catch {
+            throw CommandFailure(
+                "the node's files can't be written: \((error as? IssuedTokens.Failure)?.reason ?? "\(error)")"
+            )
         }
     }
 
@@ -216,7 +262,12 @@ package struct Installation {
         guard let location = backup.repository, !isWitness else { return }
         guard !backup.isInBucket else {
             if backup.secretKeyFile == nil {
-                terminal.warn("the configuration has no keys for \(location), so the node needs them in its environment (systemctl edit ddbnode)")
+                terminal.warn(
+                    """
+                    the configuration has no keys for \(location), so the node needs them in its environment \
+                    (systemctl edit ddbnode)
+                    """
+                )
             }
             return
         }
@@ -225,17 +276,24 @@ package struct Installation {
             terminal.warn("the backup repository \(location) is not on this machine; mount it")
         } else if let owner = SystemService.owner, header.st_uid != owner.user {
             terminal.warn(
-                "the backup repository belongs to another user; give \(SystemService.userName) the same ID on all machines, and run chown -R \(SystemService.userName): \(shellWord(location))"
+                """
+                the backup repository belongs to another user; give \(SystemService.userName) the same ID on all \
+                machines, and run chown -R \(SystemService.userName): \(shellWord(location))
+                """
             )
         } else if SystemService.isAvailable, !SystemService.canUse(location) {
-            terminal.warn("add \(location) to ReadWritePaths with systemctl edit ddbnode, if the service's sandbox can reach it")
+            terminal.warn(
+                "add \(location) to ReadWritePaths with systemctl edit ddbnode, if the service's sandbox can reach it"
+            )
         }
     }
 
     /// Writes a file durably. An earlier file with other content is kept with the suffix `.old`.
     func replace(_ path: String, with bytes: [UInt8], mode: mode_t) throws(SystemError) {
         if let old = try FileIO.readAll(path, bytesMax: TextFile.bytesMax) {
-            guard (old == bytes ? unlink(path) : rename(path, path + ".old")) == 0 else { throw SystemError("rename \(path)") }
+            guard (old == bytes ? unlink(path) : rename(path, path + ".old")) == 0 else {
+                throw SystemError("rename \(path)")
+            }
         }
         let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw SystemError("open \(path)") }
@@ -264,8 +322,12 @@ package struct Installation {
             try client.wait(for: "the node", seconds: 120, terminal) { () throws(CommandFailure) in
                 guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
                 cluster = try? client.overview()
-                guard let cluster, let own = cluster.member(cluster.reportedBy), own.address != "-" else { return "the node is starting" }
-                if own.state == .takingSnapshot, total == nil { total = .some(client.snapshotBytes(of: cluster.master?.id)) }
+                guard let cluster, let own = cluster.member(cluster.reportedBy), own.address != "-" else {
+                    return "the node is starting"
+                }
+                if own.state == .takingSnapshot, total == nil {
+                    total = .some(client.snapshotBytes(of: cluster.master?.id))
+                }
                 return client.obstacle(of: own.id, in: cluster, snapshotBytes: total ?? nil)
                     ?? (own.votes || !votes ? nil : "node \(own.id) does not vote yet")
             }
@@ -276,12 +338,21 @@ package struct Installation {
     var startInstructions: [String] {
         let asUser = SystemService.owner == nil ? "" : "runuser -u \(SystemService.userName) -- "
         let isService = SystemService.isAvailable && [configPath, dataPath].allSatisfy(SystemService.canUse)
-        let reason = startsService ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
-        return [reason, "", "  " + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(shellWord(configPath))")]
+        let reason =
+            startsService
+            ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
+        return [
+            reason, "",
+            "  "
+                + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(shellWord(configPath))"),
+        ]
     }
 
     var json: [(String, JSON)] {
-        [("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")), ("mysql", .text(sqlAddress?.description))]
+        [
+            ("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")),
+            ("mysql", .text(sqlAddress?.description)),
+        ]
     }
 }
 

@@ -7,7 +7,9 @@ import SystemIO
 enum LocalNetwork {
     /// Returns nil if a node could listen at the address now.
     static func bindError(_ address: NodeAddress) -> SystemError? {
-        do throws(SystemError) { close(try Listener.BoundSocket(host: address.host, port: address.port).descriptor) } catch { return error }
+        do throws(SystemError) {
+            close(try Listener.BoundSocket(host: address.host, port: address.port).descriptor)
+        } catch { return error }
         return nil
     }
 
@@ -32,13 +34,15 @@ enum LocalNetwork {
         defer { close(descriptor) }
         // The entry has room for an address of its family.
         var length: socklen_t = entry.ai_addrlen
-        guard connect(descriptor, entry.ai_addr, length) == 0, getsockname(descriptor, entry.ai_addr, &length) == 0 else { return nil }
+        guard connect(descriptor, entry.ai_addr, length) == 0, getsockname(descriptor, entry.ai_addr, &length) == 0
+        else { return nil }
         return numericHost(of: entry)
     }
 
     private static func numericHost(of entry: addrinfo) -> String? {
         var text: [CChar] = [CChar](repeating: 0, count: 128)
-        guard getnameinfo(entry.ai_addr, entry.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0 else { return nil }
+        guard getnameinfo(entry.ai_addr, entry.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0
+        else { return nil }
         return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
@@ -46,7 +50,8 @@ enum LocalNetwork {
     /// others cannot reach.
     static func bindHost(for address: NodeAddress) -> String {
         let isMappedToLoopback =
-            !address.isLoopback && !address.isNumeric && resolve(address.host).contains { NodeAddress(host: $0, port: 0).isLoopback }
+            !address.isLoopback && !address.isNumeric
+            && resolve(address.host).contains { NodeAddress(host: $0, port: 0).isLoopback }
         return isMappedToLoopback ? "0.0.0.0" : address.host
     }
 }

@@ -29,24 +29,39 @@ struct OptionFile {
 
     private mutating func read(_ path: String, series: String, depth: Int) throws(CommandFailure) {
         guard depth < Self.includeDepthMax else { throw CommandFailure("\(path) includes itself", .usage) }
-        guard let text = try? TextFile.read(path) else { throw CommandFailure("the option file \(path) cannot be read", .usage) }
-        let groups = ["server", "client-server", "galera"] + ["mysqld", "mariadb", "mariadbd"].flatMap { [$0, "\($0)-\(series)"] }
+        guard let text = try? TextFile.read(path) else {
+            throw CommandFailure("the option file \(path) cannot be read", .usage)
+        }
+        let groups =
+            ["server", "client-server", "galera"]
+            + ["mysqld", "mariadb", "mariadbd"].flatMap { [$0, "\($0)-\(series)"] }
         var applies = false
-        for (index, raw) in text.trimmingPrefix("\u{FEFF}").split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
+        for (index, raw) in text.trimmingPrefix("\u{FEFF}").split(
+            omittingEmptySubsequences: false,
+            whereSeparator: \.isNewline
+        ).enumerated() {
             if let include = raw.wholeMatch(of: /\s*!include(dir)?\s+(.+?)\s*/) {
-                let names = ((try? FileIO.entryNames(in: String(include.2))) ?? []).filter { $0.hasSuffix(".cnf") }.sorted()
-                for file in include.1 == nil ? [String(include.2)] : names.map({ include.2.replacing(/\/$/, with: "") + "/" + $0 }) {
+                let names = ((try? FileIO.entryNames(in: String(include.2))) ?? []).filter { $0.hasSuffix(".cnf") }
+                    .sorted()
+                for file in include.1 == nil
+                    ? [String(include.2)] : names.map({ include.2.replacing(/\/$/, with: "") + "/" + $0 })
+                {
                     try read(file, series: series, depth: depth + 1)
                 }
             } else if let group = raw.prefixMatch(of: /\s*\[\s*(.*?)\s*\]/) {
                 applies = groups.contains(group.1.lowercased())
             } else if applies, !raw.contains(/^\s*([#;]|$)/) {
-                guard let match = raw.wholeMatch(of: /\s*([\w.-]+)\s*(?:=\s*(?:"(.*?)"|'(.*?)'|([^#]*?)))?\s*(?:#.*)?/) else {
+                guard let match = raw.wholeMatch(of: /\s*([\w.-]+)\s*(?:=\s*(?:"(.*?)"|'(.*?)'|([^#]*?)))?\s*(?:#.*)?/)
+                else {
                     throw CommandFailure("\(path):\(index + 1): this line is not an option", .usage)
                 }
                 let value = Self.unescaped(match.2 ?? match.3 ?? match.4 ?? "ON")
                 lines.append(
-                    Line(option: DatabaseOption(name: match.1.lowercased().replacing("-", with: "_"), value: value), place: "\(path):\(index + 1)"))
+                    Line(
+                        option: DatabaseOption(name: match.1.lowercased().replacing("-", with: "_"), value: value),
+                        place: "\(path):\(index + 1)"
+                    )
+                )
             }
         }
     }
@@ -64,7 +79,9 @@ struct OptionFile {
             options["character_set_server"] = options["character_set_server"] ?? "latin1"
         } else if (options["character_set_server"] ?? "utf8mb4").lowercased() == "utf8mb4" {
             let mapping = options["character_set_collations"] ?? "utf8mb4=uca1400_ai_ci"
-            options["collation_server"] = mapping.firstMatch(of: /utf8mb4\s*=\s*(?:utf8mb4_)?(\w+)/).map { "utf8mb4_" + $0.1 }
+            options["collation_server"] = mapping.firstMatch(of: /utf8mb4\s*=\s*(?:utf8mb4_)?(\w+)/).map {
+                "utf8mb4_" + $0.1
+            }
         }
         return options
     }
@@ -86,13 +103,23 @@ struct OptionFile {
     /// - Parameters:
     ///   - rejection: returns the installed server's complaint about options, if it has one.
     ///   - fullNames: the server's options, by which abbreviations are resolved.
-    func translated(fullNames: [String] = [], rejection: ([DatabaseOption]) -> String?) -> (options: [String: String], dropped: [String]) {
+    func translated(fullNames: [String] = [], rejection: ([DatabaseOption]) -> String?) -> (
+        options: [String: String], dropped: [String]
+    ) {
         var kept: [Line] = []
         var dropped: [String] = []
         for line in lines {
-            let isLogFile = line.option.name.hasSuffix("_file") && line.option.name.contains("log") && line.option.value.hasPrefix("/")
-            let reason = OptionRules.refusal(of: line.option)?.advice ?? (isLogFile ? "the node can write only to its data directory" : nil)
-            if let reason { dropped.append("\(line.place): \(line.option.name) was dropped: \(reason)") } else { kept.append(line) }
+            let isLogFile =
+                line.option.name.hasSuffix("_file") && line.option.name.contains("log")
+                && line.option.value.hasPrefix("/")
+            let reason =
+                OptionRules.refusal(of: line.option)?.advice
+                ?? (isLogFile ? "the node can write only to its data directory" : nil)
+            if let reason {
+                dropped.append("\(line.place): \(line.option.name) was dropped: \(reason)")
+            } else {
+                kept.append(line)
+            }
         }
         // A plugin's options are valid only together with the plugin.
         let plugins = kept.map(\.option).filter { $0.name.hasPrefix("plugin_") }
@@ -106,12 +133,17 @@ struct OptionFile {
                 dropped.append("\(line.place): \(name) was dropped: \(reason)")
             } else {
                 let plain: String = line.option.plainName
-                let candidates: Set<String> = Set(fullNames.filter { $0.hasPrefix(plain) }.map(DatabaseOption.plainName(of:)))
+                let candidates: Set<String> = Set(
+                    fullNames.filter { $0.hasPrefix(plain) }.map(DatabaseOption.plainName(of:))
+                )
                 let option: String = candidates.count == 1 ? candidates.first ?? plain : plain
-                let former: String? = spellings.updateValue(name, forKey: option).flatMap { options.removeValue(forKey: $0) }
+                let former: String? = spellings.updateValue(name, forKey: option).flatMap {
+                    options.removeValue(forKey: $0)
+                }
                 // An empty line of these options resets the list.
                 let isAdded: Bool =
-                    DatabaseOption.additiveNames.contains(option) && option != "optimizer_switch" && !value.isEmpty && former?.isEmpty == false
+                    DatabaseOption.additiveNames.contains(option) && option != "optimizer_switch" && !value.isEmpty
+                    && former?.isEmpty == false
                 options[name] = isAdded ? (former ?? "") + (option == "plugin_load_add" ? ";" : ",") + value : value
             }
         }

@@ -24,18 +24,30 @@ struct PeerDiscovery {
 
     private var sortedPeers: [String] { settings.peers.map(\.description).sorted() }
     /// Peers that disagree about the list could each find a founder, so they do not count each other's answers.
-    private var listDigest: String { Digests.hex(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8))) }
+    private var listDigest: String {
+        Digests.hex(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8)))
+    }
 
     /// Blocks until a cluster exists or this node must found it. Returns the peer to join through, or nil for the
     /// founder.
     func run() throws(SystemError) -> NodeAddress? {
         let vote: String = settings.failover.votes ? "" : " " + Self.noVoteWord
         let reply =
-            "ROWS name\tvalue\ncluster\t\(settings.cluster.name)\n\(Self.statusField)\t\(listDigest) \(UInt64.random(in: 0 ... .max))\(vote)\n\\. rows=2\n"
-        let responder = try StatusResponder(at: listen, secret: settings.cluster.secret?.bytes, reply: Array(reply.utf8))
+            """
+            ROWS name\tvalue\ncluster\t\(settings.cluster.name)\n\(Self.statusField)\t\(listDigest) \
+            \(UInt64.random(in: 0 ... .max))\(vote)\n\\. rows=2\n
+            """
+        let responder = try StatusResponder(
+            at: listen,
+            secret: settings.cluster.secret?.bytes,
+            reply: Array(reply.utf8)
+        )
         defer { responder.stop() }
         let others = settings.peers.filter { $0 != own }.sorted { $0.description < $1.description }
-        var machine = PeerBootstrap(earlierPeerCount: others.count { $0.description < own.description }, votes: settings.failover.votes)
+        var machine = PeerBootstrap(
+            earlierPeerCount: others.count { $0.description < own.description },
+            votes: settings.failover.votes
+        )
         var reported = ""
         while true {
             let answers = others.map(ask)
@@ -45,7 +57,12 @@ struct PeerDiscovery {
             case .wait: break
             }
             let state = zip(others, answers).map { "\($0): \($1.detail)" }.joined(separator: "; ")
-            if state != reported { log.notice("waiting for a member of the cluster, or for all peers in order to bootstrap it", ["peers": state]) }
+            if state != reported {
+                log.notice(
+                    "waiting for a member of the cluster, or for all peers in order to bootstrap it",
+                    ["peers": state]
+                )
+            }
             reported = state
             SystemThread.pause(milliseconds: Self.roundPauseMs)
         }
@@ -57,7 +74,8 @@ struct PeerDiscovery {
         tls.clusterSecret = settings.cluster.secret?.bytes
         let status: CommandConnection.Reply
         do throws(CommandConnection.Failure) {
-            status = try CommandConnection.open(NodeAccess(.address(peer), tls: tls.clusterSecret == nil ? nil : tls)).request(".status")
+            status = try CommandConnection.open(NodeAccess(.address(peer), tls: tls.clusterSecret == nil ? nil : tls))
+                .request(".status")
         } catch { return (.undecided, error.reason) }
         guard status["cluster"] == settings.cluster.name else { return (.undecided, "it has another cluster.name") }
         if let words = status[Self.statusField]?.split(separator: " ") {
@@ -66,7 +84,8 @@ struct PeerDiscovery {
             }
             let votes: Bool = words.last != Self.noVoteWord
             return (
-                .empty(process: process, votes: votes), votes ? "it is empty" : "it is empty, and founds no cluster because failover.votes is false"
+                .empty(process: process, votes: votes),
+                votes ? "it is empty" : "it is empty, and founds no cluster because failover.votes is false"
             )
         }
         guard status["first_start"] == nil else { return (.undecided, "it runs the first-start scripts") }
@@ -114,7 +133,9 @@ private final class StatusResponder: Sendable {
     }
 
     private func serve(_ client: Int32) throws {
-        let tls = try secret.map { BlockingTransport(try TLSContext.forIncoming(nil, [ClusterKey(secret: $0)]).makeTransport()) }
+        let tls = try secret.map {
+            BlockingTransport(try TLSContext.forIncoming(nil, [ClusterKey(secret: $0)]).makeTransport())
+        }
         var buffer: [UInt8] = Array(repeating: 0, count: 4096)
         var line: [UInt8] = []
         let deadline = ContinuousClock.now + .milliseconds(Self.connectionMs)
@@ -127,7 +148,9 @@ private final class StatusResponder: Sendable {
             line += opened?.plaintext ?? Array(buffer[..<count])
             guard line.last == 0x0A else { continue }
             let isPing = line.elementsEqual(".ping\n".utf8)
-            let refusal = Array("ERR NOT-READY HY000 this node waits for its peers; its log names the missing ones\n".utf8)
+            let refusal = Array(
+                "ERR NOT-READY HY000 this node waits for its peers; its log names the missing ones\n".utf8
+            )
             let answer = isPing ? Array("OK pong\n".utf8) : line.elementsEqual(".status\n".utf8) ? reply : refusal
             try FileIO.write(try tls?.encrypt(answer) ?? answer, to: client)
             guard isPing else { return }

@@ -26,18 +26,25 @@ struct ReachabilityCheck {
     /// Returns a sentence for each connection that fails. Members that are down, or too old for the test, have none.
     func problems(_ terminal: Terminal) -> [String] {
         let own: NodeAddress = installation.address
-        guard let cluster = try? client(of: issuer).overview(), let socket = try? Listener.BoundSocket(host: installation.bindHost, port: own.port)
+        guard let cluster = try? client(of: issuer).overview(),
+            let socket = try? Listener.BoundSocket(host: installation.bindHost, port: own.port)
         else { return [] }
         defer { close(socket.descriptor) }
         return cluster.members.filter { $0.state != nil }.compactMap { member in
             guard let address = NodeAddress(member.address) else { return nil }
             terminal.progress("testing the connections to and from node \(member.id)")
             do throws(CommandFailure) {
-                let reply: CommandConnection.Reply = try client(of: address).request(".reach \(own)", timeoutMs: Self.timeoutMs)
+                let reply: CommandConnection.Reply = try client(of: address).request(
+                    ".reach \(own)",
+                    timeoutMs: Self.timeoutMs
+                )
                 guard reply["reached"] == "no" else { return nil }
                 let reason: String = reply["why"]?.replacing("_", with: " ") ?? "-"
                 return "Node \(member.id) at \(address) cannot connect to \(own): \(reason)."
-            } catch { return error.code == .unavailable ? "This machine cannot connect to node \(member.id) at \(address), which runs." : nil }
+            } catch {
+                return error.code == .unavailable
+                    ? "This machine cannot connect to node \(member.id) at \(address), which runs." : nil
+            }
         }
     }
 }

@@ -31,11 +31,15 @@ package struct Restoration {
         }
     }
 
-    private static func text(inJSON json: String) -> String? { JSON.members(of: Array("{\"value\": \(json)}".utf8))?["value"] }
+    private static func text(inJSON json: String) -> String? {
+        JSON.members(of: Array("{\"value\": \(json)}".utf8))?["value"]
+    }
 
-    /// The keys that say how to reach a repository. The former cluster's values may name a store or files that are gone.
+    /// The keys that say how to reach a repository. The former cluster's values may name a store or files that are
+    /// gone.
     private static let accessKeys: [String] = [
-        "backup.repository", "backup.keyFile", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile", "backup.caFile",
+        "backup.repository", "backup.keyFile", "backup.endpoint", "backup.region", "backup.accessKeyId",
+        "backup.secretKeyFile", "backup.caFile",
     ]
     private static let fileBytesMax: Int = 4 << 20
 
@@ -53,15 +57,23 @@ package struct Restoration {
 
     package func openRepository() throws(CommandFailure) -> Repository {
         try Self.reporting { () throws(OperationFailure) in
-            try Repository(backup) { reason in if let reason { Terminal(printsJSON: false).warn("\(reason); trying again") } }
+            try Repository(backup) { reason in
+                if let reason { Terminal(printsJSON: false).warn("\(reason); trying again") }
+            }
         }
     }
 
     /// Returns the directory as it is if an earlier command has restored the same moment into it.
-    package func restore(_ request: RestorePlan.Request, into data: String, _ terminal: Terminal) throws(CommandFailure) -> RestoredDirectory {
+    package func restore(_ request: RestorePlan.Request, into data: String, _ terminal: Terminal) throws(CommandFailure)
+        -> RestoredDirectory
+    {
         let repository: Repository = try openRepository()
-        let plan: RestorePlan = try Self.reporting { () throws(OperationFailure) in try RestorePlan(repository, request, waiting: terminal.progress) }
-        if let earlier = RestoredDirectory(at: data, allowing: Installation.seededFiles), earlier.isResult(of: plan) { return earlier }
+        let plan: RestorePlan = try Self.reporting { () throws(OperationFailure) in
+            try RestorePlan(repository, request, waiting: terminal.progress)
+        }
+        if let earlier = RestoredDirectory(at: data, allowing: Installation.seededFiles), earlier.isResult(of: plan) {
+            return earlier
+        }
         do throws(SystemError) { try FileIO.createDirectories(data, mode: 0o700) } catch {
             throw CommandFailure("\(data) cannot be created: \(error)")
         }
@@ -69,7 +81,12 @@ package struct Restoration {
         access.backup = absoluteSettings
         let directory: RestoredDirectory = try Self.reporting { () throws(OperationFailure) in
             try RestoredDirectory(
-                restoring: plan, into: data, repositoryKeys: access.sharedSettingsJSON, machine: machine, progress: terminal.progress)
+                restoring: plan,
+                into: data,
+                repositoryKeys: access.sharedSettingsJSON,
+                machine: machine,
+                progress: terminal.progress
+            )
         }
         try Self.giveToService(data)
         return directory
@@ -79,7 +96,9 @@ package struct Restoration {
     private var absoluteSettings: BackupSettings {
         var settings: BackupSettings = backup.completed(by: ProcessEnvironment.all)
         if !settings.isInBucket { settings.repository = settings.repository.map(Installation.absolute) }
-        for (_, path, _) in BackupSettings.fileKeys { settings[keyPath: path] = settings[keyPath: path].map(Installation.absolute) }
+        for (_, path, _) in BackupSettings.fileKeys {
+            settings[keyPath: path] = settings[keyPath: path].map(Installation.absolute)
+        }
         return settings
     }
 
@@ -87,14 +106,22 @@ package struct Restoration {
     func prepare(_ installation: Installation, _ terminal: Terminal) throws(CommandFailure) -> RestoredDirectory? {
         var found: RestoredDirectory? = RestoredDirectory(at: installation.dataPath, allowing: Installation.seededFiles)
         if found == nil, request == nil, FileIO.exists(installation.dataPath + "/" + StartFiles.restoring) {
-            throw CommandFailure("the restore in \(installation.dataPath) is unfinished, and nothing was changed; repeat its command")
+            throw CommandFailure(
+                "the restore in \(installation.dataPath) is unfinished, and nothing was changed; repeat its command"
+            )
         }
         let others: [String] =
-            (found == nil ? [] : ["mariadb"]) + (found == nil && request == nil ? [] : [StartFiles.restored, StartFiles.restoring])
+            (found == nil ? [] : ["mariadb"])
+            + (found == nil && request == nil ? [] : [StartFiles.restored, StartFiles.restoring])
         _ = try installation.check(terminal, allowing: others)
         if let request { found = try restore(request, into: installation.dataPath, terminal) }
         guard var directory = found else {
-            guard !isClone else { throw CommandFailure("--clone needs --restore, or a data directory that ddbnode restore has made", .usage) }
+            guard !isClone else {
+                throw CommandFailure(
+                    "--clone needs --restore, or a data directory that ddbnode restore has made",
+                    .usage
+                )
+            }
             return nil
         }
         if isClone || directory.isClone {
@@ -102,15 +129,21 @@ package struct Restoration {
             try Self.giveToService(directory.path)
         }
         let environment: ServerEnvironment = directory.environment
-        for name in environment.secretOptionNames { terminal.warn("the backup does not have the secret option \(name); add it to database.options") }
+        for name in environment.secretOptionNames {
+            terminal.warn("the backup does not have the secret option \(name); add it to database.options")
+        }
         if let zone = environment.timeZone, zone != ServerEnvironment.systemTimeZone {
-            terminal.warn("this machine's time zone rules differ from the former master's, so NOW() may too; check timedatectl")
+            terminal.warn(
+                "this machine's time zone rules differ from the former master's, so NOW() may too; check timedatectl"
+            )
         }
         return directory
     }
 
     func add(_ accounts: InitialAccounts, named user: String, to directory: RestoredDirectory) throws(CommandFailure) {
-        try Self.reporting { () throws(OperationFailure) in try directory.addAccount(user, by: accounts.statements, machine: machine) }
+        try Self.reporting { () throws(OperationFailure) in
+            try directory.addAccount(user, by: accounts.statements, machine: machine)
+        }
         try Self.giveToService(directory.path)
     }
 
@@ -121,26 +154,33 @@ package struct Restoration {
                 && key != ClusterKeys.preferredSite && !(directory.isClone && key.hasPrefix("backup."))
         }
         inherited.cluster = directory.configuration.filter { key in
-            ClusterKeys.isSettable(key) && key != ClusterKeys.preferredSite && !(directory.isClone && key.hasPrefix("backup."))
+            ClusterKeys.isSettable(key) && key != ClusterKeys.preferredSite
+                && !(directory.isClone && key.hasPrefix("backup."))
                 && !ClusterKeys.sizingOptions.contains(ClusterKeys.option(in: key) ?? "")
         }
         // The base backup does not tell the cluster's options from the node's own.
-        let clusterOptions: [String] = inherited.cluster.keys.compactMap { ClusterKeys.option(in: ClusterKeys.normalized($0)) }
+        let clusterOptions: [String] = inherited.cluster.keys.compactMap {
+            ClusterKeys.option(in: ClusterKeys.normalized($0))
+        }
         inherited.options = inherited.options.filter { !clusterOptions.contains(DatabaseOption.plainName(of: $0.key)) }
         guard !directory.isClone else { return inherited }
         var given: NodeSettings = NodeSettings(role: .master)
         given.backup = absoluteSettings
-        inherited.settings.merge(backup.repository == nil || request == nil ? directory.repositoryKeys : given.sharedSettingsJSON) { $1 }
+        inherited.settings.merge(
+            backup.repository == nil || request == nil ? directory.repositoryKeys : given.sharedSettingsJSON
+        ) { $1 }
         for (key, _, _) in BackupSettings.fileKeys {
             guard let path = inherited.settings[key].flatMap(Self.text(inJSON:)) else { continue }
             guard let contents = try? FileIO.readAll(path, bytesMax: Self.fileBytesMax) else {
-                throw CommandFailure("\(path), which the restore has used as \(key), cannot be read; put it back, and repeat the command")
+                throw CommandFailure(
+                    "\(path), which the restore has used as \(key), cannot be read; put it back, and repeat the command"
+                )
             }
             inherited.files[key] = contents
         }
         // The service does not have this shell's variables.
-        if inherited.settings["backup.repository"]?.hasPrefix("\"s3://") == true, inherited.files["backup.secretKeyFile"] == nil,
-            let keys = backup.lastingKeys(in: ProcessEnvironment.all)
+        if inherited.settings["backup.repository"]?.hasPrefix("\"s3://") == true,
+            inherited.files["backup.secretKeyFile"] == nil, let keys = backup.lastingKeys(in: ProcessEnvironment.all)
         {
             inherited.settings["backup.accessKeyId"] = JSON.text(keys.id).encodedText
             inherited.files["backup.secretKeyFile"] = Array((keys.secret + "\n").utf8)
@@ -152,7 +192,11 @@ package struct Restoration {
         guard let owner = SystemService.owner else { return }
         do throws(SystemError) { try FileTree.changeOwner(of: data, user: owner.user, group: owner.group) } catch {
             throw CommandFailure(
-                "the data is restored, but the service cannot use it: \(error); run chown -R \(SystemService.userName): \(shellWord(data))")
+                """
+                the data is restored, but the service cannot use it: \(error); run chown -R \(SystemService.userName): \
+                \(shellWord(data))
+                """
+            )
         }
     }
 

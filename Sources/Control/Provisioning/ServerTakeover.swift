@@ -8,18 +8,22 @@ import JSONCoding
 import NodeConfig
 import SystemIO
 
-/// `ddbnode gateway take-over`: at an import's cutover, gives this machine's gateway the loopback port and the socket of its MariaDB server.
+/// `ddbnode gateway take-over`: at an import's cutover, gives this machine's gateway the loopback port and the socket
+/// of its MariaDB server.
 ///
-/// The server keeps the address at which the cluster reaches it, so it goes on following. Everything is in drop-in files, which `undo` removes.
+/// The server keeps the address at which the cluster reaches it, so it goes on following. Everything is in drop-in
+/// files, which `undo` removes.
 package struct ServerTakeover {
     private static let unit: String = "mariadb.service"
     private static let serverDropIn: String = "/etc/systemd/system/mariadb.service.d/ddbnode.conf"
     private static let gatewayDropIn: String = SystemService.dropInDirectory + "/take-over.conf"
-    private static let optionFiles: [String] = ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"].map { $0 + "/zz-ddbnode.cnf" }
+    private static let optionFiles: [String] = ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"].map {
+        $0 + "/zz-ddbnode.cnf"
+    }
     /// The cutover sets these variables, which must outlast the restart.
     private static let keptVariables: [String] = [
-        "read_only", "event_scheduler", "server_id", "gtid_strict_mode", "replicate_wild_ignore_table", "log_bin_trust_function_creators",
-        "binlog_format",
+        "read_only", "event_scheduler", "server_id", "gtid_strict_mode", "replicate_wild_ignore_table",
+        "log_bin_trust_function_creators", "binlog_format",
     ]
     private static let cutoverSecondsMax: Int = 86_400, portSecondsMax: Int = 120
     private static let pollMs: Int = 20
@@ -31,31 +35,48 @@ package struct ServerTakeover {
     package var serverAddress: String?
 
     /// - Parameter socket: the path at which applications reach the server.
-    package init(data: String, socket: String, _ terminal: Terminal) { (self.data, self.socket, self.terminal) = (data, socket, terminal) }
+    package init(data: String, socket: String, _ terminal: Terminal) {
+        (self.data, self.socket, self.terminal) = (data, socket, terminal)
+    }
 
     private func systemctl(_ words: String...) throws(CommandFailure) {
         let output: ProcessCommand.Output = ProcessCommand("systemctl", words).run(timeoutSeconds: 3600)
-        guard output.code == 0 else { throw CommandFailure("systemctl \(words.joined(separator: " ")) has failed: \(output.text)") }
+        guard output.code == 0 else {
+            throw CommandFailure("systemctl \(words.joined(separator: " ")) has failed: \(output.text)")
+        }
     }
 
     private func readVariables(at socket: String) throws(CommandFailure) -> [String: String] {
         do throws(OperationFailure) {
             return try BlockingConnection(
-                .socket(socket), name: "the MariaDB server at \(socket)", user: "root", password: "", timeoutSeconds: 10, usesTLS: false
+                .socket(socket),
+                name: "the MariaDB server at \(socket)",
+                user: "root",
+                password: "",
+                timeoutSeconds: 10,
+                usesTLS: false
             ).variables()
-        } catch { throw CommandFailure("nothing was changed, because root cannot log in without a password to \(error)") }
+        } catch {
+            throw CommandFailure("nothing was changed, because root cannot log in without a password to \(error)")
+        }
     }
 
     private func requireServices() throws(CommandFailure) {
         guard SystemService.isAvailable, ProcessCommand("systemctl", ["cat", Self.unit]).run().code == 0 else {
-            throw CommandFailure("this command needs root, on a machine on which systemd has the services ddbnode and mariadb", .usage)
+            throw CommandFailure(
+                "this command needs root, on a machine on which systemd has the services ddbnode and mariadb",
+                .usage
+            )
         }
     }
 
     private static func replace(_ path: String, with lines: [String]) throws(CommandFailure) {
         do throws(SystemError) {
             try FileIO.createDirectories(TextFile.parentDirectory(of: path), mode: 0o755)
-            try TextFile.replace(path, with: (["# ddbnode gateway take-over --undo removes this file."] + lines).map { $0 + "\n" }.joined())
+            try TextFile.replace(
+                path,
+                with: (["# ddbnode gateway take-over --undo removes this file."] + lines).map { $0 + "\n" }.joined()
+            )
         } catch { throw CommandFailure("\(path) cannot be written: \(error)") }
         chmod(path, 0o644)
     }
@@ -64,32 +85,56 @@ package struct ServerTakeover {
 
     package func run() throws(CommandFailure) {
         try requireServices()
-        guard !FileIO.exists(Self.gatewayDropIn) else { throw CommandFailure("the gateway has taken over already; --undo gives the addresses back") }
+        guard !FileIO.exists(Self.gatewayDropIn) else {
+            throw CommandFailure("the gateway has taken over already; --undo gives the addresses back")
+        }
         let gateway: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(data)))
-        guard let status = try? gateway.request(".status"), status["role"] == "gateway", status["importing"] ?? "-" != "-" else {
+        guard let status = try? gateway.request(".status"), status["role"] == "gateway",
+            status["importing"] ?? "-" != "-"
+        else {
             throw CommandFailure(
-                "no gateway with a master runs here; set one up with ddbnode join <token> --gateway --mysql-listen 127.0.0.1:3307 --mysql-socket off")
+                """
+                no gateway with a master runs here; set one up with ddbnode join <token> --gateway --mysql-listen \
+                127.0.0.1:3307 --mysql-socket off
+                """
+            )
         }
         let before: [String: String] = try readVariables(at: socket)
         guard status["importing"] == "yes" || before["read_only"] == "ON" else {
             throw CommandFailure(
-                "nothing was changed, because the cluster is not importing, and this server is writable; run ddbnode import start first")
+                """
+                nothing was changed, because the cluster is not importing, and this server is writable; run ddbnode \
+                import start first
+                """
+            )
         }
         let master: NodeAddress? = status["master"]?.split(separator: "@").last.flatMap { NodeAddress(String($0)) }
         guard let address = serverAddress ?? master.flatMap({ LocalNetwork.ownAddress(towards: $0.host) }),
             case let place = NodeAddress(host: address, port: 0),
             place.isNumeric, !place.isLoopback, !place.isWildcard, LocalNetwork.bindError(place) == nil
-        else { throw CommandFailure("give the numeric address at which the nodes reach this server with --server-address", .usage) }
+        else {
+            throw CommandFailure(
+                "give the numeric address at which the nodes reach this server with --server-address",
+                .usage
+            )
+        }
         guard let file = Self.optionFiles.first(where: { FileTree.isDirectory(TextFile.parentDirectory(of: $0)) }),
             let port = before["port"].flatMap({ UInt16($0) }),
             SystemService.canUse(socket), TextFile.parentDirectory(of: socket).hasPrefix("/run/")
         else {
             throw CommandFailure(
-                "nothing was changed, because this command needs a directory of option files, and a socket in a directory below /run")
+                """
+                nothing was changed, because this command needs a directory of option files, and a socket in a \
+                directory below /run
+                """
+            )
         }
         let listen: NodeAddress = NodeAddress(host: "127.0.0.1", port: port)
         terminal.say(
-            "At the cutover, the gateway takes \(listen) and \(socket), and the server restarts on \(NodeAddress(host: address, port: port)). Now run this on a node:"
+            """
+            At the cutover, the gateway takes \(listen) and \(socket), and the server restarts on \
+            \(NodeAddress(host: address, port: port)). Now run this on a node:
+            """
         )
         terminal.say(["", "  ddbnode import cutover --reverse", ""])
         let variables: [String: String] = try awaitCutover(gateway)
@@ -97,17 +142,32 @@ package struct ServerTakeover {
         do throws(CommandFailure) {
             try moveServer(variables, optionFile: file, to: address)
             try startGateway(at: listen)
-        } catch { throw CommandFailure("\(error.message)\nThe cluster has the writes. Remove the cause, and run systemctl restart ddbnode mariadb.") }
+        } catch {
+            throw CommandFailure(
+                """
+                \(error.message)\nThe cluster has the writes. Remove the cause, and run systemctl restart ddbnode \
+                mariadb.
+                """
+            )
+        }
         let tookMs: Int = Int(began.duration(to: .now) / .milliseconds(1))
         terminal.say("The gateway serves \(listen) and \(socket), \(tookMs) ms after the cutover.")
         try systemctl("start", Self.unit)
         let own: String = Self.ownSocket(variables)
         terminal.result(
             [
-                "The old server runs again, read-only. Its socket is \(own), and ddbnode import status shows whether it follows.",
+                """
+                The old server runs again, read-only. Its socket is \(own), and ddbnode import status shows whether it \
+                follows.
+                """,
                 "To go back, run ddbnode import revert on a node, and then ddbnode gateway take-over --undo here.",
                 "To stay, run ddbnode import finish on a node, and then systemctl disable --now mariadb here.",
-            ], json: .object([("mysql", .text("\(listen)")), ("socket", .text(socket)), ("server_socket", .text(own)), ("took_ms", .number(tookMs))]))
+            ],
+            json: .object([
+                ("mysql", .text("\(listen)")), ("socket", .text(socket)), ("server_socket", .text(own)),
+                ("took_ms", .number(tookMs)),
+            ])
+        )
     }
 
     /// A cutover that fails makes the server writable again, and never opens the cluster.
@@ -127,20 +187,32 @@ package struct ServerTakeover {
         throw CommandFailure("nothing was changed, because there was no cutover in a day")
     }
 
-    private static func ownSocket(_ variables: [String: String]) -> String { (variables["datadir"] ?? "/") + "mysqld.sock" }
+    private static func ownSocket(_ variables: [String: String]) -> String {
+        (variables["datadir"] ?? "/") + "mysqld.sock"
+    }
 
     /// The server gives up its port and its socket at the beginning of its shutdown, which can take long.
-    private func moveServer(_ variables: [String: String], optionFile: String, to address: String) throws(CommandFailure) {
+    private func moveServer(_ variables: [String: String], optionFile: String, to address: String)
+        throws(CommandFailure)
+    {
         let places: [String] = [
-            "bind_address = \(address)", "socket = \(Self.ownSocket(variables))", "pid_file = \(variables["datadir"] ?? "/")mysqld.pid",
+            "bind_address = \(address)", "socket = \(Self.ownSocket(variables))",
+            "pid_file = \(variables["datadir"] ?? "/")mysqld.pid",
         ]
-        let kept: [String] = Self.keptVariables.compactMap { name in variables[name].flatMap { $0.isEmpty ? nil : "\(name) = \($0)" } }
+        let kept: [String] = Self.keptVariables.compactMap { name in
+            variables[name].flatMap { $0.isEmpty ? nil : "\(name) = \($0)" }
+        }
         try Self.replace(optionFile, with: ["[mysqld]"] + places + kept)
-        // The server's unit must neither remove the directory of the gateway's socket, nor run its maintenance through that socket.
+        // The server's unit must neither remove the directory of the gateway's socket, nor run its maintenance through
+        // that socket.
         try Self.replace(Self.serverDropIn, with: ["[Service]", "RuntimeDirectory=", "ExecStartPost="])
         let folder: String = String(TextFile.parentDirectory(of: socket).dropFirst("/run/".count))
-        let environment: String = "Environment=DDBNODE_MYSQL_LISTEN=127.0.0.1:\(variables["port"] ?? "") DDBNODE_MYSQL_SOCKET=\(socket)"
-        try Self.replace(Self.gatewayDropIn, with: ["[Service]", environment, "RuntimeDirectory=\(folder)", "RuntimeDirectoryPreserve=yes"])
+        let environment: String =
+            "Environment=DDBNODE_MYSQL_LISTEN=127.0.0.1:\(variables["port"] ?? "") DDBNODE_MYSQL_SOCKET=\(socket)"
+        try Self.replace(
+            Self.gatewayDropIn,
+            with: ["[Service]", environment, "RuntimeDirectory=\(folder)", "RuntimeDirectoryPreserve=yes"]
+        )
         try systemctl("daemon-reload")
         try systemctl("stop", "--no-block", Self.unit, "ddbnode.service")
     }
@@ -148,7 +220,9 @@ package struct ServerTakeover {
     private func startGateway(at listen: NodeAddress) throws(CommandFailure) {
         let deadline: ContinuousClock.Instant = .now + .seconds(Self.portSecondsMax)
         while LocalNetwork.bindError(listen) != nil || FileIO.exists(socket) {
-            guard .now < deadline else { throw CommandFailure("the server has not given up \(listen) and \(socket) in \(Self.portSecondsMax) s") }
+            guard .now < deadline else {
+                throw CommandFailure("the server has not given up \(listen) and \(socket) in \(Self.portSecondsMax) s")
+            }
             SystemThread.pause(milliseconds: Self.pollMs)
         }
         try systemctl("start", "ddbnode.service")
@@ -165,7 +239,9 @@ package struct ServerTakeover {
         }
         let variables: [String: String] = try readVariables(at: String(own))
         guard variables["read_only"] == "OFF" else {
-            throw CommandFailure("nothing was changed, because the server is still read-only; run ddbnode import revert on a node first")
+            throw CommandFailure(
+                "nothing was changed, because the server is still read-only; run ddbnode import revert on a node first"
+            )
         }
         for path in Self.optionFiles + [Self.serverDropIn, Self.gatewayDropIn] { FileIO.removeIfPresent(path) }
         try systemctl("daemon-reload")
@@ -176,6 +252,8 @@ package struct ServerTakeover {
         }
         try systemctl("restart", Self.unit)
         terminal.result(
-            ["The server has its port and \(socket) again, and the gateway has its former address."], json: .object([("socket", .text(socket))]))
+            ["The server has its port and \(socket) again, and the gateway has its former address."],
+            json: .object([("socket", .text(socket))])
+        )
     }
 }

@@ -6,7 +6,8 @@ import MariaDBServer
 struct SettingChanges {
     /// The server derives these from options that are listed.
     private static let derivedOptions: Set<String> = [
-        "slave_load_tmpdir", "back_log", "host_cache_size", "thread_cache_size", "max_relay_log_size", "server_uid", "version",
+        "slave_load_tmpdir", "back_log", "host_cache_size", "thread_cache_size", "max_relay_log_size", "server_uid",
+        "version",
     ]
 
     let program: String?
@@ -14,7 +15,9 @@ struct SettingChanges {
     let optionFile: String?
 
     /// Returns the old server's values. They are empty if it refuses its option file.
-    func oldValues() -> [String: String] { (try? OptionCheck.effectiveValues(underOptionFile: optionFile, program: program)) ?? [:] }
+    func oldValues() -> [String: String] {
+        (try? OptionCheck.effectiveValues(underOptionFile: optionFile, program: program)) ?? [:]
+    }
 
     /// Returns a line for each setting that differs.
     func lines(from old: [String: String], to options: [String: String], data: String) -> [String] {
@@ -24,7 +27,12 @@ struct SettingChanges {
         var new: [String: String] = (try? OptionCheck.effectiveValues(ofNode: node)) ?? [:]
         let origin: String = optionFile ?? "this machine's default option files"
         guard !old.isEmpty, !new.isEmpty else {
-            return ["The settings were not compared, because mariadbd --help --verbose fails with \(old.isEmpty ? origin : "the node's options")."]
+            return [
+                """
+                The settings were not compared, because mariadbd --help --verbose fails with \
+                \(old.isEmpty ? origin : "the node's options").
+                """
+            ]
         }
         new["max_connections"] = "sized by the node"
         // The node starts the scheduler itself.

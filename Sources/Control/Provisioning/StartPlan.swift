@@ -20,7 +20,9 @@ package struct StartPlan: Sendable {
     package init(_ settings: NodeSettings) throws(CommandFailure) {
         guard !settings.isRoleConfigured, let data = settings.dataDirectory else { return }
         let state: NodeDirectory.State?
-        do throws(NodeDirectory.Problem) { state = try NodeDirectory.readStoredState(in: data)?.0 } catch { throw CommandFailure(error.description) }
+        do throws(NodeDirectory.Problem) { state = try NodeDirectory.readStoredState(in: data)?.0 } catch {
+            throw CommandFailure(error.description)
+        }
         role = state?.role ?? .master
         guard !settings.peers.isEmpty else { return }
         let own = try Self.ownAddress(settings)
@@ -31,7 +33,9 @@ package struct StartPlan: Sendable {
             return
         }
         let log = NodeLog(level: .notice, json: settings.log.format == .json)
-        do throws(SystemError) { master = try PeerDiscovery(settings: settings, own: own, listen: listen, log: log).run() } catch {
+        do throws(SystemError) {
+            master = try PeerDiscovery(settings: settings, own: own, listen: listen, log: log).run()
+        } catch {
             throw CommandFailure("cannot listen on \(listen): \(error.reason)")
         }
         role = master == nil ? .master : .slave
@@ -60,13 +64,18 @@ package struct StartPlan: Sendable {
         // A container's name may appear in DNS only after the container has started.
         for _ in 0..<resolveSecondsMax where found.count != 1 {
             let resolved = candidates.map { LocalNetwork.resolve($0.host) }
-            found = zip(candidates, resolved).filter { $1.contains { LocalNetwork.bindError(NodeAddress(host: $0, port: 0)) == nil } }.map(\.0)
+            found = zip(candidates, resolved).filter {
+                $1.contains { LocalNetwork.bindError(NodeAddress(host: $0, port: 0)) == nil }
+            }.map(\.0)
             guard found.isEmpty, resolved.contains([]) else { break }
             SystemThread.pause(milliseconds: 1000)
         }
         guard found.count == 1 else {
             let matches = found.isEmpty ? "none of the peers is" : "several peers are"
-            throw CommandFailure("peers: \(matches) at an address of this machine; name this node's own with advertise or --listen", .usage)
+            throw CommandFailure(
+                "peers: \(matches) at an address of this machine; name this node's own with advertise or --listen",
+                .usage
+            )
         }
         return found[0]
     }

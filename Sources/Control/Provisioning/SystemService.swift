@@ -19,7 +19,9 @@ package enum SystemService {
     /// False if the node has ended, or ends repeatedly.
     static var isRunning: Bool { systemctl("is-active").code == 0 }
 
-    private static func systemctl(_ words: String...) -> ProcessCommand.Output { ProcessCommand("systemctl", words + ["ddbnode.service"]).run() }
+    private static func systemctl(_ words: String...) -> ProcessCommand.Output {
+        ProcessCommand("systemctl", words + ["ddbnode.service"]).run()
+    }
 
     /// Whether the unit's sandbox can reach the path, and its syntax can express it.
     static func canUse(_ path: String) -> Bool {
@@ -28,7 +30,8 @@ package enum SystemService {
     }
 
     /// Points the unit at paths other than its defaults.
-    static func configure(config: String, data: String, secret: String? = nil, repository: String?) throws(SystemError) {
+    static func configure(config: String, data: String, secret: String? = nil, repository: String?) throws(SystemError)
+    {
         if let repository, canUse(repository) { try writeDropIn(for: repository) }
         let dropIn = dropInDirectory + "/paths.conf"
         if config == Installation.defaultConfigPath, data == Installation.defaultDataPath {
@@ -36,7 +39,10 @@ package enum SystemService {
         } else {
             try FileIO.createDirectories(dropInDirectory, mode: 0o755)
             let start = "ExecStart=\(ProcessEnvironment.programPath) --config \(config) --no-console"
-            try TextFile.replace(dropIn, with: "[Service]\nExecStart=\n\(start)\nReadWritePaths=\(data)\(secret.map { " -" + $0 } ?? "")\n")
+            try TextFile.replace(
+                dropIn,
+                with: "[Service]\nExecStart=\n\(start)\nReadWritePaths=\(data)\(secret.map { " -" + $0 } ?? "")\n"
+            )
             chmod(dropIn, 0o644)
         }
         ProcessCommand("systemctl", ["daemon-reload"]).run()
@@ -56,19 +62,29 @@ package enum SystemService {
     /// Lets the service write to a directory from its next start on.
     package static func allowRepository(_ path: String) throws(CommandFailure) {
         guard canUse(path + "/") else {
-            throw CommandFailure("the service's sandbox cannot use \(path); choose a plain path, such as /mnt/backup", .usage)
+            throw CommandFailure(
+                "the service's sandbox cannot use \(path); choose a plain path, such as /mnt/backup",
+                .usage
+            )
         }
-        guard isAvailable else { throw CommandFailure("this command needs root, on a machine on which systemd has the service ddbnode") }
-        do throws(SystemError) { try writeDropIn(for: path) } catch { throw CommandFailure("the unit's drop-in cannot be written: \(error)") }
+        guard isAvailable else {
+            throw CommandFailure("this command needs root, on a machine on which systemd has the service ddbnode")
+        }
+        do throws(SystemError) { try writeDropIn(for: path) } catch {
+            throw CommandFailure("the unit's drop-in cannot be written: \(error)")
+        }
         ProcessCommand("systemctl", ["daemon-reload"]).run()
     }
 
     /// Lets a gateway's unit create its socket. systemd creates a directory under /run again after each boot.
     static func configure(socket: String?) throws(SystemError) {
         let dropIn: String = dropInDirectory + "/socket.conf"
-        guard let folder = socket.map(TextFile.parentDirectory), canUse(folder + "/"), folder != "/run" else { return FileIO.removeIfPresent(dropIn) }
+        guard let folder = socket.map(TextFile.parentDirectory), canUse(folder + "/"), folder != "/run" else {
+            return FileIO.removeIfPresent(dropIn)
+        }
         let setting: String =
-            folder.hasPrefix("/run/") ? "RuntimeDirectory=\(folder.dropFirst(5))\nRuntimeDirectoryPreserve=yes" : "ReadWritePaths=\(folder)"
+            folder.hasPrefix("/run/")
+            ? "RuntimeDirectory=\(folder.dropFirst(5))\nRuntimeDirectoryPreserve=yes" : "ReadWritePaths=\(folder)"
         try FileIO.createDirectories(dropInDirectory, mode: 0o755)
         try TextFile.replace(dropIn, with: "[Service]\n\(setting)\n")
         chmod(dropIn, 0o644)
@@ -83,7 +99,9 @@ package enum SystemService {
 
     static func failure(_ what: String) -> CommandFailure {
         let log = ProcessCommand("journalctl", ["--unit=ddbnode", "--lines=8", "--output=cat", "--no-pager"]).run().text
-        return CommandFailure("\(what)\n\(log)\nThe files are written. Correct the cause, then run systemctl restart ddbnode.")
+        return CommandFailure(
+            "\(what)\n\(log)\nThe files are written. Correct the cause, then run systemctl restart ddbnode."
+        )
     }
 
     /// Whether AppArmor confines mariadbd to the paths of the distribution's own service.

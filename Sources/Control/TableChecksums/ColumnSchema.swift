@@ -16,7 +16,8 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         self.collation = collation
     }
 
-    /// The period's end of a current row is in 2038 or in 2106, depending on the series. A column of this type is read as the former.
+    /// The period's end of a current row is in 2038 or in 2106, depending on the series. A column of this type is read
+    /// as the former.
     private static let endOfTimeType: String = "end of time"
     private static let endOfTimeSQL: String = "'2038-01-19 03:14:07.999999'"
 
@@ -29,7 +30,8 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
     private enum ValueEncoding {
         case temporalOrAddress
         case number
-        /// A `FLOAT` prints only six digits. Converted to DOUBLE, it prints enough to distinguish it from any other value.
+        /// A `FLOAT` prints only six digits. Converted to DOUBLE, it prints enough to distinguish it from any other
+        /// value.
         case floatingPoint
         /// Converted to a number, because an invalid ENUM value and an empty one have the same text.
         case enumSetOrBit
@@ -50,12 +52,14 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         case "enum", "set", "bit": .enumSetOrBit
         case "char", "varchar": .text
         case "binary", "varbinary": .binary
-        case "tinytext", "text", "mediumtext", "longtext", "tinyblob", "blob", "mediumblob", "longblob", "json": .blobOrLongText
+        case "tinytext", "text", "mediumtext", "longtext", "tinyblob", "blob", "mediumblob", "longblob", "json":
+            .blobOrLongText
         default: .other
         }
     }
 
-    /// The SQL expression for the value, with a length prefix so that different rows never render identically. NULL renders as `N`.
+    /// The SQL expression for the value, with a length prefix so that different rows never render identically. NULL
+    /// renders as `N`.
     var checksumExpression: String {
         let name: String = operand
         let value =
@@ -70,7 +74,8 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         return "COALESCE(CONCAT(LENGTH(\(value)),':',\(value)),'N')"
     }
 
-    /// Whether a table can be split into chunks by this column. Its values must have SQL literals that sort exactly like the stored values.
+    /// Whether a table can be split into chunks by this column. Its values must have SQL literals that sort exactly
+    /// like the stored values.
     package var isUsableAsChunkKey: Bool {
         switch valueEncoding {
         case .temporalOrAddress, .number, .binary: true
@@ -85,7 +90,8 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         return valueEncoding == .text || valueEncoding == .binary ? "HEX(\(name))" : name
     }
 
-    /// Returns one value of a `Key` as an SQL literal, or nil if it is malformed. The value comes from another node and could inject SQL.
+    /// Returns one value of a `Key` as an SQL literal, or nil if it is malformed. The value comes from another node and
+    /// could inject SQL.
     func sqlLiteral(_ part: String) -> String? {
         guard type != Self.endOfTimeType else { return Quoting.identifier(name) }
         switch valueEncoding {
@@ -95,7 +101,8 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
         case .binary: return part.isHexadecimal && part.utf8.count % 2 == 0 ? "X'\(part)'" : nil
         // Numbers stay unquoted, because MariaDB would compare a quoted one as a floating-point number.
         case .number: return !part.isEmpty && part.utf8.allSatisfy(Self.isNumericByte) ? part : nil
-        case .temporalOrAddress: return !part.isEmpty && part.utf8.allSatisfy(Self.isSafeLiteralByte) ? "'\(part)'" : nil
+        case .temporalOrAddress:
+            return !part.isEmpty && part.utf8.allSatisfy(Self.isSafeLiteralByte) ? "'\(part)'" : nil
         case .floatingPoint, .enumSetOrBit, .blobOrLongText, .other: return nil
         }
     }
@@ -107,7 +114,9 @@ package struct ColumnSchema: Hashable, Codable, Sendable {
     /// Whether the byte is a hexadecimal digit or a separator used in numbers, times, UUIDs and addresses.
     private static func isSafeLiteralByte(_ byte: UInt8) -> Bool {
         switch byte {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "f"), UInt8(ascii: "A")...UInt8(ascii: "F"): true
+        case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "f"),
+            UInt8(ascii: "A")...UInt8(ascii: "F"):
+            true
         case UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: ":"), UInt8(ascii: " "): true
         default: false
         }

@@ -2,8 +2,8 @@ import SchemaCatalog
 
 /// The pages of definitions that the master still has to compare with one slave.
 ///
-/// Named objects come first, so that a comparison of everything delays no report about the latest DDL. The oldest and the newest of them take
-/// turns, so that a long migration delays no report about the DDL before or after it.
+/// Named objects come first, so that a comparison of everything delays no report about the latest DDL. The oldest and
+/// the newest of them take turns, so that a long migration delays no report about the DDL before or after it.
 package struct ComparisonQueue: Sendable {
     private struct Item {
         let start: DefinitionPage.Start

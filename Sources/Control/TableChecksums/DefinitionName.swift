@@ -6,7 +6,8 @@ package struct DefinitionName: Hashable, Codable, Sendable, Comparable, CustomSt
     package enum Kind: String, Codable, Sendable, CaseIterable {
         case database, table, trigger, procedure, function, package, event, account
         case packageBody = "package body"
-        /// An account's privileges on routines. A replica grants some by itself, so they are compared apart from the account.
+        /// An account's privileges on routines. A replica grants some by itself, so they are compared apart from the
+        /// account.
         case routineGrants = "routine privileges of"
     }
 
@@ -26,12 +27,15 @@ package struct DefinitionName: Hashable, Codable, Sendable, Comparable, CustomSt
         switch kind {
         case .database: "database \(database)"
         case .account, .routineGrants: "\(kind.rawValue) \(name.hasSuffix("@") ? String(name.dropLast()) : name)"
-        case .table, .trigger, .procedure, .function, .package, .packageBody, .event: "\(kind.rawValue) \(database).\(name)"
+        case .table, .trigger, .procedure, .function, .package, .packageBody, .event:
+            "\(kind.rawValue) \(database).\(name)"
         }
     }
 
     /// The order is that of the bytes, which every node agrees on.
-    package static func < (a: DefinitionName, b: DefinitionName) -> Bool { a.sortKey.lexicographicallyPrecedes(b.sortKey) }
+    package static func < (a: DefinitionName, b: DefinitionName) -> Bool {
+        a.sortKey.lexicographicallyPrecedes(b.sortKey)
+    }
 
     private var sortKey: String.UTF8View { "\(database)\0\(name)\0\(kind.rawValue)".utf8 }
 
@@ -62,7 +66,8 @@ package struct DefinitionName: Hashable, Codable, Sendable, Comparable, CustomSt
 
     /// Returns nil if the entry names a table whose rows were compared.
     package init?(entry: TableName) {
-        guard let table = entry.table, table.hasSuffix(" "), let kind = Kind.allCases.first(where: { table.hasSuffix(Self.suffix(of: $0)) })
+        guard let table = entry.table, table.hasSuffix(" "),
+            let kind = Kind.allCases.first(where: { table.hasSuffix(Self.suffix(of: $0)) })
         else { return nil }
         self.init(kind, database: entry.database, name: String(table.dropLast(Self.suffix(of: kind).count)))
     }

@@ -63,7 +63,10 @@ package struct DefinitionPage: Hashable, Codable, Sendable {
     package func hasEntry(_ trait: Entry.Trait) -> Bool { entries.contains { $0.trait == trait } }
 
     private func entries(upTo last: DefinitionName?) -> [DefinitionName: Entry] {
-        Dictionary(entries.filter { entry in last.map { entry.name <= $0 } ?? true }.map { ($0.name, $0) }) { first, _ in first }
+        Dictionary(entries.filter { entry in last.map { entry.name <= $0 } ?? true }.map { ($0.name, $0) }) {
+            first,
+            _ in first
+        }
     }
 
     private static func difference(_ master: Entry?, _ slave: Entry?) -> String? {
@@ -71,7 +74,8 @@ package struct DefinitionPage: Hashable, Codable, Sendable {
         guard !traits.contains(.unreadable) else { return nil }
         guard !traits.contains(.locked) else { return "it is locked" }
         guard let master, let slave else {
-            return traits.contains(.expiring) ? nil : master == nil ? "it is here, and not on the master" : "it is missing here"
+            return traits.contains(.expiring)
+                ? nil : master == nil ? "it is here, and not on the master" : "it is missing here"
         }
         return master.digest == slave.digest ? nil : "its definition differs"
     }

@@ -1,8 +1,10 @@
 package import SchemaCatalog
 
-/// A request about a node's definitions and accounts. It needs no snapshot, so a node answers it during any verification.
+/// A request about a node's definitions and accounts. It needs no snapshot, so a node answers it during any
+/// verification.
 package enum DefinitionRequest: Hashable, Codable, Sendable {
-    /// Name the scopes that may have changed in the node's own database. Without a cursor, they begin at the settled one.
+    /// Name the scopes that may have changed in the node's own database. Without a cursor, they begin at the settled
+    /// one.
     case changes(after: DefinitionCursor?)
     /// Note that all members were equal when the node's record of changes was at this cursor.
     case settle(at: DefinitionCursor)

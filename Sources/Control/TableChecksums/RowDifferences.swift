@@ -28,8 +28,8 @@ package struct RowDifferences: Equatable, Sendable {
     package init() {}
 
     package static func == (a: RowDifferences, b: RowDifferences) -> Bool {
-        a.missingRows == b.missingRows && a.extraRows == b.extraRows && a.changedRows == b.changedRows && a.isSearchIncomplete == b.isSearchIncomplete
-            && a.keylessRowCounts?.here == b.keylessRowCounts?.here
+        a.missingRows == b.missingRows && a.extraRows == b.extraRows && a.changedRows == b.changedRows
+            && a.isSearchIncomplete == b.isSearchIncomplete && a.keylessRowCounts?.here == b.keylessRowCounts?.here
             && a.keylessRowCounts?.reference == b.keylessRowCounts?.reference
     }
 
@@ -55,14 +55,23 @@ package struct RowDifferences: Equatable, Sendable {
         if let keylessRowCounts {
             return keylessRowCounts.here == keylessRowCounts.reference
                 ? "\(keylessRowCounts.here) rows, as on the master, with other values; no usable key to identify them"
-                : "\(keylessRowCounts.here) rows here, \(keylessRowCounts.reference) on the master; no usable key to identify them"
+                : """
+                \(keylessRowCounts.here) rows here, \(keylessRowCounts.reference) on the master; no usable key to \
+                identify them
+                """
         }
-        let parts = [(changedRows, "changed"), (missingRows, "missing"), (extraRows, "extra")].filter { $0.0.count > 0 }.map { rows, what in
-            let names = rows.keys.map { Self.displayText($0, key) }.joined(separator: ", ")
-            return "\(rows.count) \(rows.count == 1 ? "row" : "rows") \(what): \(names)\(rows.count > rows.keys.count ? ", …" : "")"
-        }
+        let parts = [(changedRows, "changed"), (missingRows, "missing"), (extraRows, "extra")].filter { $0.0.count > 0 }
+            .map { rows, what in
+                let names = rows.keys.map { Self.displayText($0, key) }.joined(separator: ", ")
+                return
+                    """
+                    \(rows.count) \(rows.count == 1 ? "row" : "rows") \(what): \
+                    \(names)\(rows.count > rows.keys.count ? ", …" : "")
+                    """
+            }
         let columns = key.map(\.name).joined(separator: ", ")
-        return parts.joined(separator: "; ") + " (by \(columns))" + (isSearchIncomplete ? "; not searched further, there may be more" : "")
+        return parts.joined(separator: "; ") + " (by \(columns))"
+            + (isSearchIncomplete ? "; not searched further, there may be more" : "")
     }
 
     private static func displayText(_ key: Key, _ columns: [ColumnSchema]) -> String {

@@ -1,11 +1,14 @@
 package import ClusterModel
 
-/// Compares one table across several nodes in chunks by key, and bisects each differing chunk until the rows can be identified.
+/// Compares one table across several nodes in chunks by key, and bisects each differing chunk until the rows can be
+/// identified.
 ///
 ///     findingChunkEnd ──► checksumming ──same──► findingChunkEnd …
-///                              └──differs──► bisecting ──► checkingHalf …  or  listing ──► the next differing range or chunk
+///                              └──differs──► bisecting ──► checkingHalf …
+///                                               └──► listing ──► the next differing range or chunk
 ///
-/// The caller performs each returned `Action` and passes its result to the matching `receive…` method, which returns the next action.
+/// The caller performs each returned `Action` and passes its result to the matching `receive…` method, which returns
+/// the next action.
 package struct TableComparison: Sendable {
     package enum Action: Equatable, Sendable {
         /// Fetch the key of the given row of the range from the given node.
@@ -17,9 +20,11 @@ package struct TableComparison: Sendable {
 
     /// A differing range with more rows than this is bisected. A smaller one is compared row by row.
     package static let bisectAboveRows = 100
-    /// The maximum number of row digests that a node returns for one range. It leaves room for a node that has more rows there than expected.
+    /// The maximum number of row digests that a node returns for one range. It leaves room for a node that has more
+    /// rows there than expected.
     package static let listedRowsMax = 400
-    /// The search stops after this many ranges of one table were compared row by row, because it is evident by then that the table differs.
+    /// The search stops after this many ranges of one table were compared row by row, because it is evident by then
+    /// that the table differs.
     package static let listingsMax = 50
 
     private enum State: Equatable {
@@ -32,7 +37,8 @@ package struct TableComparison: Sendable {
         case finished
     }
 
-    /// A range whose checksum on `nodes` differs from the reference node's. `rows` is the highest row count of any node in the range.
+    /// A range whose checksum on `nodes` differs from the reference node's. `rows` is the highest row count of any node
+    /// in the range.
     private struct DifferingRange: Equatable {
         let range: KeyRange
         let nodes: [NodeID]
@@ -93,7 +99,8 @@ package struct TableComparison: Sendable {
             pendingSteps.append(.checkHalf(KeyRange(after: key, through: suspect.range.inclusiveEnd), suspect.nodes))
             pendingSteps.append(.checkHalf(KeyRange(after: suspect.range.exclusiveStart, through: key), suspect.nodes))
             return nextAction()
-        case .checksumming, .checkingHalf, .listing, .finished: preconditionFailure("receiveBoundary follows a cut action")
+        case .checksumming, .checkingHalf, .listing, .finished:
+            preconditionFailure("receiveBoundary follows a cut action")
         }
     }
 
@@ -106,17 +113,22 @@ package struct TableComparison: Sendable {
         case .checkingHalf(let range, let nodes):
             compareSums(range, nodes, sums)
             return nextAction()
-        case .findingChunkEnd, .bisecting, .listing, .finished: preconditionFailure("receiveChecksums follows a sum action")
+        case .findingChunkEnd, .bisecting, .listing, .finished:
+            preconditionFailure("receiveChecksums follows a sum action")
         }
     }
 
     package mutating func receiveRowDigests(_ rows: [NodeID: [RowDigest]]) -> Action {
-        guard case .listing(_, let nodes) = state else { preconditionFailure("receiveRowDigests follows a list action") }
+        guard case .listing(_, let nodes) = state else {
+            preconditionFailure("receiveRowDigests follows a list action")
+        }
         listingCount += 1
         for node in nodes {
             guard let wanted = rows[referenceNode], let here = rows[node] else { continue }
             differencesByNode[node, default: RowDifferences()].compare(wanted, here)
-            if max(wanted.count, here.count) >= Self.listedRowsMax { differencesByNode[node]?.isSearchIncomplete = true }
+            if max(wanted.count, here.count) >= Self.listedRowsMax {
+                differencesByNode[node]?.isSearchIncomplete = true
+            }
         }
         guard listingCount < Self.listingsMax else { return stopSearch() }
         return nextAction()
@@ -130,7 +142,9 @@ package struct TableComparison: Sendable {
         guard !differing.isEmpty else { return }
         guard isKeyed else {
             for node in differing {
-                differencesByNode[node, default: RowDifferences()].keylessRowCounts = (sums[node]?.rowCount ?? 0, wanted.rowCount)
+                differencesByNode[node, default: RowDifferences()].keylessRowCounts = (
+                    sums[node]?.rowCount ?? 0, wanted.rowCount
+                )
             }
             return
         }
@@ -140,7 +154,9 @@ package struct TableComparison: Sendable {
             fullest = node
             rows = sums[node]?.rowCount ?? 0
         }
-        pendingSteps.append(.narrow(DifferingRange(range: range, nodes: differing, rows: rows, nodeWithMostRows: fullest)))
+        pendingSteps.append(
+            .narrow(DifferingRange(range: range, nodes: differing, rows: rows, nodeWithMostRows: fullest))
+        )
     }
 
     private mutating func nextAction() -> Action {
@@ -152,7 +168,8 @@ package struct TableComparison: Sendable {
             state = .checkingHalf(range, nodes)
             return .checksum(range, on: [referenceNode] + nodes)
         case .narrow(let suspect):
-            guard suspect.rows > Self.bisectAboveRows, suspect.nodeWithMostRows == referenceNode || comparedNodes.contains(suspect.nodeWithMostRows)
+            guard suspect.rows > Self.bisectAboveRows,
+                suspect.nodeWithMostRows == referenceNode || comparedNodes.contains(suspect.nodeWithMostRows)
             else { return beginListing(suspect) }
             state = .bisecting(suspect)
             return .findBoundary(suspect.range, row: suspect.rows / 2, on: suspect.nodeWithMostRows)

@@ -10,11 +10,17 @@ package struct TableName: Hashable, Codable, Sendable, Comparable, CustomStringC
         self.table = table
     }
 
-    package var description: String { DefinitionName(entry: self)?.description ?? table.map { "\(database).\($0)" } ?? database }
+    package var description: String {
+        DefinitionName(entry: self)?.description ?? table.map { "\(database).\($0)" } ?? database
+    }
 
     /// The name quoted for SQL.
-    var quotedForSQL: String { table.map { "\(Quoting.identifier(database)).\(Quoting.identifier($0))" } ?? Quoting.identifier(database) }
+    var quotedForSQL: String {
+        table.map { "\(Quoting.identifier(database)).\(Quoting.identifier($0))" } ?? Quoting.identifier(database)
+    }
 
     /// Orders by database, with each database before its tables.
-    package static func < (a: TableName, b: TableName) -> Bool { (a.database, a.table ?? "") < (b.database, b.table ?? "") }
+    package static func < (a: TableName, b: TableName) -> Bool {
+        (a.database, a.table ?? "") < (b.database, b.table ?? "")
+    }
 }

@@ -22,7 +22,12 @@ package struct TableSchema: Hashable, Codable, Sendable {
     package let keyColumns: [ColumnSchema]
 
     package init(
-        kind: Kind, definition: String, engine: String = "", isTransactional: Bool = false, columns: [ColumnSchema] = [], index: String = "",
+        kind: Kind,
+        definition: String,
+        engine: String = "",
+        isTransactional: Bool = false,
+        columns: [ColumnSchema] = [],
+        index: String = "",
         key: [ColumnSchema] = []
     ) {
         self.kind = kind
@@ -35,17 +40,31 @@ package struct TableSchema: Hashable, Codable, Sendable {
     }
 
     /// Returns the schema with another text of its definition, and with its columns changed.
-    package func replacing(definition: String? = nil, columns change: (ColumnSchema) -> ColumnSchema = \.self) -> TableSchema {
+    package func replacing(definition: String? = nil, columns change: (ColumnSchema) -> ColumnSchema = \.self)
+        -> TableSchema
+    {
         TableSchema(
-            kind: kind, definition: definition ?? createStatement, engine: engine, isTransactional: isTransactional, columns: columns.map(change),
-            index: chunkIndexName, key: keyColumns.map(change))
+            kind: kind,
+            definition: definition ?? createStatement,
+            engine: engine,
+            isTransactional: isTransactional,
+            columns: columns.map(change),
+            index: chunkIndexName,
+            key: keyColumns.map(change)
+        )
     }
 
     /// The same schema with only the first column of its key, which leaves out the end of a period.
     package var keyedByFirstColumn: TableSchema {
         TableSchema(
-            kind: kind, definition: createStatement, engine: engine, isTransactional: isTransactional, columns: columns, index: chunkIndexName,
-            key: Array(keyColumns.prefix(1)))
+            kind: kind,
+            definition: createStatement,
+            engine: engine,
+            isTransactional: isTransactional,
+            columns: columns,
+            index: chunkIndexName,
+            key: Array(keyColumns.prefix(1))
+        )
     }
 
     /// The parts of an object that are compared.
@@ -70,7 +89,9 @@ package struct TableSchema: Hashable, Codable, Sendable {
 
     /// Describes how another node's schema differs from this one, which is the master's.
     package func describeDifference(_ other: TableSchema) -> String {
-        if kind != other.kind { return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master" }
+        if kind != other.kind {
+            return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master"
+        }
         for (own, their) in zip(columns, other.columns) where own != their {
             return "column \(Self.nameAndType(their)) here, \(Self.nameAndType(own)) on the master"
         }
@@ -81,7 +102,11 @@ package struct TableSchema: Hashable, Codable, Sendable {
         let lines = createStatement.split(separator: "\n", omittingEmptySubsequences: false)
         let others = other.createStatement.split(separator: "\n", omittingEmptySubsequences: false)
         let at = zip(lines, others).first { $0 != $1 }
-        let (own, their) = at ?? (lines.dropFirst(others.count).first ?? "nothing more", others.dropFirst(lines.count).first ?? "nothing more")
+        let (own, their) =
+            at ?? (
+                lines.dropFirst(others.count).first ?? "nothing more",
+                others.dropFirst(lines.count).first ?? "nothing more"
+            )
         return "its definition differs: \(Self.shortenedLine(their)) here, \(Self.shortenedLine(own)) on the master"
     }
 

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// Decides when a master verifies without being asked: all tables on a schedule, and the tables that differ when they may have been repaired.
+/// Decides when a master verifies without being asked: all tables on a schedule, and the tables that differ when they
+/// may have been repaired.
 package struct VerifyPlanner: Sendable {
     package enum Work: Equatable, Sendable {
         case allTables
@@ -10,7 +11,8 @@ package struct VerifyPlanner: Sendable {
 
     /// The rest after a run that failed or was interrupted.
     package static let retryMs: Int = 10_000
-    /// A table that was repaired by hand is noticed after this time, or after ten times the duration of the last recheck.
+    /// A table that was repaired by hand is noticed after this time, or after ten times the duration of the last
+    /// recheck.
     package static let recheckIntervalMs: Int = 600_000
 
     /// The slaves and their snapshot counts when the known differences were last confirmed. Nil if that is unknown.
@@ -26,7 +28,13 @@ package struct VerifyPlanner: Sendable {
     /// - Parameters:
     ///   - slaves: For each slave that is replicating, the number of snapshots that it has taken.
     ///   - isDue: Whether the schedule calls for a verification. Nil if there is no schedule.
-    package mutating func ticked(slaves: [NodeID: Int], hasDifferences: Bool, hasPendingTables: Bool = false, isDue: Bool?, nowMs: Int) -> Work? {
+    package mutating func ticked(
+        slaves: [NodeID: Int],
+        hasDifferences: Bool,
+        hasPendingTables: Bool = false,
+        isDue: Bool?,
+        nowMs: Int
+    ) -> Work? {
         if !hasDifferences {
             confirmedWith = slaves
             recheckAtMs = nowMs + Self.recheckIntervalMs
@@ -55,5 +63,7 @@ package struct VerifyPlanner: Sendable {
     }
 
     /// Returns the rest that keeps the share of working time at `loadPercent`.
-    package static func restMs(afterWorkMs workMs: Int, loadPercent: Int) -> Int { min(max(1, workMs) * (100 - loadPercent) / loadPercent, 30_000) }
+    package static func restMs(afterWorkMs workMs: Int, loadPercent: Int) -> Int {
+        min(max(1, workMs) * (100 - loadPercent) / loadPercent, 30_000)
+    }
 }

@@ -1,11 +1,12 @@
-/// The last verification of all tables, and the progress of the scheduled one. Every node stores the master's record, so the schedule
-/// survives restarts and changes of master. Times are Unix times in milliseconds.
+/// The last verification of all tables, and the progress of the scheduled one. Every node stores the master's record,
+/// so the schedule survives restarts and changes of master. Times are Unix times in milliseconds.
 package struct VerifyRecord: Equatable, Sendable {
     /// The first verification begins after this time, if the interval is longer.
     private static let firstDelayMs: Int = 3_600_000
     private static let summaryCharactersMax: Int = 300
 
-    /// When the last verification ended or, before the first, when the schedule began. It is 0 until a master has set it.
+    /// When the last verification ended or, before the first, when the schedule began. It is 0 until a master has set
+    /// it.
     package private(set) var sinceMs: Int = 0
     /// The result of the last verification, or nil before the first.
     package private(set) var summary: String?
@@ -19,14 +20,18 @@ package struct VerifyRecord: Equatable, Sendable {
     package init() {}
 
     /// Starts the schedule. A time in the future comes from a wrong clock, and must not postpone verifications.
-    package mutating func ticked(nowMs: Int) { if sinceMs == 0 || sinceMs > nowMs + Self.firstDelayMs { sinceMs = nowMs } }
+    package mutating func ticked(nowMs: Int) {
+        if sinceMs == 0 || sinceMs > nowMs + Self.firstDelayMs { sinceMs = nowMs }
+    }
 
     /// An incomplete verification is repeated after a quarter of the interval.
     package func dueAtMs(intervalMs: Int) -> Int {
         sinceMs + (summary == nil ? min(intervalMs, Self.firstDelayMs) : wasComplete ? intervalMs : intervalMs / 4)
     }
 
-    package func isOverdue(intervalMs: Int, nowMs: Int) -> Bool { sinceMs > 0 && nowMs > dueAtMs(intervalMs: intervalMs) + intervalMs }
+    package func isOverdue(intervalMs: Int, nowMs: Int) -> Bool {
+        sinceMs > 0 && nowMs > dueAtMs(intervalMs: intervalMs) + intervalMs
+    }
 
     package mutating func progressed(to table: TableName, hasGaps: Bool) {
         resumesAt = table
@@ -43,8 +48,11 @@ package struct VerifyRecord: Equatable, Sendable {
 
     /// The fields, separated by NUL, which no name can contain.
     package var text: String {
-        ["\(sinceMs)", summary ?? "", wasComplete ? "complete" : "", resumesAt?.database ?? "", resumesAt?.table ?? "", hasGaps ? "gaps" : ""]
-            .joined(separator: "\0")
+        [
+            "\(sinceMs)", summary ?? "", wasComplete ? "complete" : "", resumesAt?.database ?? "",
+            resumesAt?.table ?? "", hasGaps ? "gaps" : "",
+        ]
+        .joined(separator: "\0")
     }
 
     /// Returns nil if the text is malformed. Further fields are ignored.

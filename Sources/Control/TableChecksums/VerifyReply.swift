@@ -4,7 +4,8 @@ package import ClusterModel
 package struct VerifyReply: Hashable, Codable, Sendable {
     /// The result of the request's query.
     package let rows: [[String?]]
-    /// In a reply to `readSchema`: the schema, if the table exists, and the sequence number of the last transaction that the node had applied.
+    /// In a reply to `readSchema`: the schema, if the table exists, and the sequence number of the last transaction
+    /// that the node had applied.
     package private(set) var schema: TableSchema?, appliedSequence: UInt64 = 0
 
     private var definitions: DefinitionReply?
@@ -16,7 +17,9 @@ package struct VerifyReply: Hashable, Codable, Sendable {
 
     package init(rows: [[String?]]) { self.rows = rows }
 
-    package init(_ schema: TableSchema?, sequence: UInt64) { (rows, self.schema, appliedSequence) = ([], schema, sequence) }
+    package init(_ schema: TableSchema?, sequence: UInt64) {
+        (rows, self.schema, appliedSequence) = ([], schema, sequence)
+    }
 
     package static let empty = VerifyReply(rows: [])
 
@@ -30,7 +33,8 @@ package struct VerifyReply: Hashable, Codable, Sendable {
         return definitions
     }
 
-    /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the snapshot's GTID.
+    /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the
+    /// snapshot's GTID.
     package var firstField: String? { firstRowField(0) }
 
     /// In a reply to `listNodes`, each node's ID and address.

@@ -6,7 +6,8 @@ package enum VerifyRequest: Hashable, Codable, Sendable {
     case prepareSnapshot
     /// List one page of the table and database names that follow `after`.
     case listTables(database: String?, table: String?, after: TableName?)
-    /// Return the table's schema once the node has applied the sequence number `atLeast`. With 0, the node does not wait.
+    /// Return the table's schema once the node has applied the sequence number `atLeast`. With 0, the node does not
+    /// wait.
     case readSchema(TableName, atLeast: UInt64)
     /// Briefly pause applying after the transactions already passed to the database. Sent to a slave.
     case pauseApplying
@@ -21,12 +22,13 @@ package enum VerifyRequest: Hashable, Codable, Sendable {
     case listRows(table: TableName, range: KeyRange, rowsMax: Int)
     /// Replace the node's stored list of known differences.
     case storeDifferences(KnownDifferences)
-    /// The first request of a scheduled verification. The node then keeps every read and pause short, and lets any other verification go first.
+    /// The first request of a scheduled verification. The node then keeps every read and pause short, and lets any
+    /// other verification go first.
     case beginInBackground
     /// Record the result of an operator's verification of all tables. Sent to the master.
     case storeResult(summary: String, isComplete: Bool)
-    /// Let `findBoundary` and `checksum` read the table's history too, until the next `readSchema`. Release 0.4.0 does not know this request, or
-    /// the next.
+    /// Let `findBoundary` and `checksum` read the table's history too, until the next `readSchema`. Release 0.4.0 does
+    /// not know this request, or the next.
     case includeHistory
     case definitions(DefinitionRequest)
 

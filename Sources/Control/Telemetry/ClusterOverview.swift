@@ -23,7 +23,8 @@ package struct ClusterOverview: Equatable, Sendable {
         package var applied: Position?
         package var lagMs: Int?, clientCount: Int?, diskFreeBytes: Int?, diskSizeBytes: Int?, startedAtUnixMs: Int?
         /// These are empty if they are unknown.
-        package var version: String = "", databaseVersion: String = "", mysqlAddress: String = "", health: String = "", progress: String = ""
+        package var version: String = "", databaseVersion: String = "", mysqlAddress: String = "", health: String = "",
+            progress: String = ""
 
         package init(id: Int, address: String) {
             self.id = id
@@ -37,18 +38,24 @@ package struct ClusterOverview: Equatable, Sendable {
         /// The node's own `health`, unless that says that all is well, which may be untrue of the cluster.
         package var ownProblems: String { health.hasPrefix("All is well") ? "" : health }
 
-        /// Whether the node does its share of the work: it serves as master, votes as witness, or replicates with little lag.
-        package var isWorking: Bool { state?.isWorking == true && isServing && (isMaster || isWitness || lagMs.map { $0 <= 5000 } == true) }
+        /// Whether the node does its share of the work: it serves as master, votes as witness, or replicates with
+        /// little lag.
+        package var isWorking: Bool {
+            state?.isWorking == true && isServing && (isMaster || isWitness || lagMs.map { $0 <= 5000 } == true)
+        }
 
         fileprivate var fields: [(String, JSON)] {
             func text(_ value: String) -> JSON { .text(value.isEmpty ? nil : value) }
             return [
-                ("address", .text(address)), ("role", .text(role)), ("state", .text(state?.description ?? "unreachable")), ("votes", .boolean(votes)),
-                ("serving", .boolean(isServing)), ("problem", .text(problem)), ("applied", .text(applied?.description)), ("lag_ms", .number(lagMs)),
-                ("clients", .number(clientCount)), ("disk_free_bytes", .number(diskFreeBytes)), ("disk_size_bytes", .number(diskSizeBytes)),
-                ("started_at_ms", .number(startedAtUnixMs)), ("version", text(version)), ("database_version", text(databaseVersion)),
-                ("mysql", text(mysqlAddress)), ("health", text(health)), ("progress", text(progress)), ("linked", .boolean(isLinked)),
-                ("master_port", text(masterPortAddress)), ("site", text(site)), ("non_voter", .boolean(isNonVoter)),
+                ("address", .text(address)), ("role", .text(role)),
+                ("state", .text(state?.description ?? "unreachable")), ("votes", .boolean(votes)),
+                ("serving", .boolean(isServing)), ("problem", .text(problem)), ("applied", .text(applied?.description)),
+                ("lag_ms", .number(lagMs)), ("clients", .number(clientCount)),
+                ("disk_free_bytes", .number(diskFreeBytes)), ("disk_size_bytes", .number(diskSizeBytes)),
+                ("started_at_ms", .number(startedAtUnixMs)), ("version", text(version)),
+                ("database_version", text(databaseVersion)), ("mysql", text(mysqlAddress)), ("health", text(health)),
+                ("progress", text(progress)), ("linked", .boolean(isLinked)), ("master_port", text(masterPortAddress)),
+                ("site", text(site)), ("non_voter", .boolean(isNonVoter)),
                 ("features", text(features.map(\.rawValue).joined(separator: " "))),
             ]
         }
@@ -94,7 +101,8 @@ package struct ClusterOverview: Equatable, Sendable {
     package var requiredCopies: Int?
     /// Whether the node that answered has reason to believe that only a forced promotion can restore writes.
     package var isMajorityLost: Bool = false
-    /// The member list's `replication.acks`. It is nil if the master or the node that answered has a release before 0.4.0.
+    /// The member list's `replication.acks`. It is nil if the master or the node that answered has a release before
+    /// 0.4.0.
     package var acks: CommitAcks?
     package var preferredSite: String?
     package var settingsNotes: [SettingsNote] = []
@@ -113,26 +121,34 @@ package struct ClusterOverview: Equatable, Sendable {
     package var isReportedByOutsider: Bool { [.removed, .copy].contains(member(reportedBy)?.state) }
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
 
-    /// Returns the members with this address, else those with this host, else those whose host name begins with this label.
+    /// Returns the members with this address, else those with this host, else those whose host name begins with this
+    /// label.
     ///
     /// A replaced node shares its address with its successor, which is the one that counts.
     package func memberIDs(named name: String) -> [Int] {
         if let member = members.last(where: { $0.address == name }) { return [member.id] }
-        let hosts: [(id: Int, address: NodeAddress)] = members.compactMap { member in NodeAddress(member.address).map { (member.id, $0) } }
+        let hosts: [(id: Int, address: NodeAddress)] = members.compactMap { member in
+            NodeAddress(member.address).map { (member.id, $0) }
+        }
         let exact: [Int] = hosts.filter { $0.address.host.lowercased() == name.lowercased() }.map(\.id)
         return exact.isEmpty
-            ? hosts.filter { !$0.address.isNumeric && $0.address.host.lowercased().hasPrefix(name.lowercased() + ".") }.map(\.id) : exact
+            ? hosts.filter { !$0.address.isNumeric && $0.address.host.lowercased().hasPrefix(name.lowercased() + ".") }
+                .map(\.id) : exact
     }
 
-    private static let healthNames: [ClusterSummary.HealthLevel: String] = [.well: "healthy", .warning: "degraded", .critical: "unavailable"]
+    private static let healthNames: [ClusterSummary.HealthLevel: String] = [
+        .well: "healthy", .warning: "degraded", .critical: "unavailable",
+    ]
     package var healthName: String { Self.healthNames[level] ?? "" }
 
     private var fields: [(String, JSON)] {
         [
-            ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)), ("master", .number(master?.id)),
-            ("failures_tolerated", .number(failuresTolerated)), ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
+            ("cluster", .text(name)), ("health", .text(healthName)), ("verdict", .text(verdict)),
+            ("master", .number(master?.id)), ("failures_tolerated", .number(failuresTolerated)),
+            ("failover_paused", .boolean(isFailoverPaused)), ("reported_by", .number(reportedBy)),
             ("automatic_failover", .boolean(hasAutomaticFailover)), ("required_copies", .number(requiredCopies)),
-            ("preferred_site", .text(preferredSite)), ("acks", .text(acks?.word)), ("majority_lost", .boolean(isMajorityLost)),
+            ("preferred_site", .text(preferredSite)), ("acks", .text(acks?.word)),
+            ("majority_lost", .boolean(isMajorityLost)),
         ]
     }
 
@@ -141,35 +157,49 @@ package struct ClusterOverview: Equatable, Sendable {
             fields + [
                 ("nodes", .list(members.map { .object([("id", .number($0.id))] + $0.fields) })),
                 ("gateways", .list(gateways.map { $0.json(isForOperator: true) })),
-            ] + adviceFields)
+            ] + adviceFields
+        )
     }
 
     /// Remarks for an operator that do not affect the cluster's health.
     package var notes: [String] {
-        settingsNotes.map { $0.message + " " + $0.advice } + [preferenceNote, lostSiteNote, seriesNote].compactMap(\.self)
+        settingsNotes.map { $0.message + " " + $0.advice }
+            + [preferenceNote, lostSiteNote, seriesNote].compactMap(\.self)
     }
 
     private var seriesNote: String? {
         let series: [String] = Set(members.compactMap(\.series)).sorted().map(\.description)
-        return series.count > 1 ? "The nodes run MariaDB \(series.joined(separator: " and ")). ddbnode upgrade shows the next step." : nil
+        return series.count > 1
+            ? "The nodes run MariaDB \(series.joined(separator: " and ")). ddbnode upgrade shows the next step." : nil
     }
 
-    var adviceFields: [(String, JSON)] { [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))] }
+    var adviceFields: [(String, JSON)] {
+        [("notes", .list(notes.map { .text($0) })), ("sites", .list(siteLosses.map(\.json)))]
+    }
 
     package var rows: [[String?]] {
-        fields.map { [nil, $0, $1.scalarText] } + members.flatMap { member in member.fields.map { ["\(member.id)", $0, $1.scalarText] } }
+        fields.map { [nil, $0, $1.scalarText] }
+            + members.flatMap { member in member.fields.map { ["\(member.id)", $0, $1.scalarText] } }
             + gatewayRows + settingsNotes.map { [nil, $0.kind.rawValue, $0.message] }
     }
 
     /// The value has a gateway's fields, separated by spaces.
-    private var gatewayRows: [[String?]] { gateways.map { [nil, "gateway", $0.row.map { $0 ?? "" }.joined(separator: " ")] } }
+    private var gatewayRows: [[String?]] {
+        gateways.map { [nil, "gateway", $0.row.map { $0 ?? "" }.joined(separator: " ")] }
+    }
 
     /// Returns nil if the rows are not an overview. Unknown names are ignored.
     package init?(rows: [[String?]]) {
         var values: [Int?: [String: String]] = [:]
         for row in rows where row.count == 3 { values[row[0].flatMap { Int($0) }, default: [:]][row[1] ?? ""] = row[2] }
-        guard let own = values[nil], let name = own["cluster"], let id = own["reported_by"].flatMap({ Int($0) }) else { return nil }
-        self.init(name: name, reportedBy: id, members: values.keys.compactMap(\.self).sorted().map { Member(id: $0, values[$0] ?? [:]) })
+        guard let own = values[nil], let name = own["cluster"], let id = own["reported_by"].flatMap({ Int($0) }) else {
+            return nil
+        }
+        self.init(
+            name: name,
+            reportedBy: id,
+            members: values.keys.compactMap(\.self).sorted().map { Member(id: $0, values[$0] ?? [:]) }
+        )
         level = Self.healthNames.first { $0.value == own["health"] }?.key ?? .critical
         verdict = own["verdict"] ?? ""
         failuresTolerated = own["failures_tolerated"].flatMap { Int($0) }
@@ -183,7 +213,9 @@ package struct ClusterOverview: Equatable, Sendable {
             row[1].flatMap(SettingsNote.Kind.init).map { SettingsNote(kind: $0, message: row[2] ?? "") }
         }
         for row in rows where row.count == 3 && row[1] == "gateway" {
-            let fields: [String?] = (row[2] ?? "").split(separator: " ", omittingEmptySubsequences: false).map { String($0) }
+            let fields: [String?] = (row[2] ?? "").split(separator: " ", omittingEmptySubsequences: false).map {
+                String($0)
+            }
             if let gateway = GatewayStatus(row: fields) { gateways.append(gateway) }
         }
     }

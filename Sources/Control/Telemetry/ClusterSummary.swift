@@ -17,7 +17,13 @@ package struct ClusterSummary: Sendable {
     private let reports: [NodeReport]
 
     /// - Parameter others: the reports of the other nodes that responded.
-    package init(name: String, _ memberSet: MemberSet, own: NodeReport, others: [NodeReport], sites: SiteMap = SiteMap()) {
+    package init(
+        name: String,
+        _ memberSet: MemberSet,
+        own: NodeReport,
+        others: [NodeReport],
+        sites: SiteMap = SiteMap()
+    ) {
         self.sites = sites
         self.clusterName = name
         self.memberSet = memberSet
@@ -30,14 +36,18 @@ package struct ClusterSummary: Sendable {
     private var memberIDs: [Int] { Set(memberSet.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
-    private func isLinked(_ id: Int) -> Bool { masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true }
+    private func isLinked(_ id: Int) -> Bool {
+        masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true
+    }
 
     /// A node can have the list without itself before a master has refused it.
     private var isRemoved: Bool {
-        localReport.state == .removed || memberSet.isKnown && !memberSet.members.contains { $0.id.rawValue == localReport.id }
+        localReport.state == .removed
+            || memberSet.isKnown && !memberSet.members.contains { $0.id.rawValue == localReport.id }
     }
 
-    /// Whether no node that answers hears a master, and they are too few to elect one. A node that is no member cannot know that.
+    /// Whether no node that answers hears a master, and they are too few to elect one. A node that is no member cannot
+    /// know that.
     private var isMajorityLost: Bool {
         guard memberSet.isKnown, !isRemoved, localReport.state != .copy else { return false }
         return masterReport == nil && !reports.contains { $0.isInContactWithMaster || $0.state == .takingOver }
@@ -45,32 +55,47 @@ package struct ClusterSummary: Sendable {
     }
 
     package var healthVerdict: (level: HealthLevel, explanation: String) {
-        if isRemoved { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
-        if localReport.state == .copy { return (.critical, "This node is a copy of a member, and knows nothing of the cluster: ask another.") }
+        if isRemoved {
+            return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.")
+        }
+        if localReport.state == .copy {
+            return (.critical, "This node is a copy of a member, and knows nothing of the cluster: ask another.")
+        }
         let reached = memberSet.voters.count { report(Int($0.rawValue)) != nil }
         guard let masterReport else {
-            if let next = reports.first(where: { $0.state == .takingOver }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
+            if let next = reports.first(where: { $0.state == .takingOver }) {
+                return (.critical, "Writes wait: node \(next.id) takes over.")
+            }
             if reports.contains(where: \.isInContactWithMaster) {
                 return (.critical, "The master does not answer this node, but was heard a moment ago.")
             }
             if reached < memberSet.majoritySize {
                 return (.critical, "No writes through this node: it is cut off from the others, or they are down.")
             }
-            if reports.contains(where: \.isFailoverPaused) { return (.critical, "Writes have stopped: there is no master, and failover is paused.") }
+            if reports.contains(where: \.isFailoverPaused) {
+                return (.critical, "Writes have stopped: there is no master, and failover is paused.")
+            }
             return (.critical, "Writes have stopped: there is no master.")
         }
-        if masterReport.isImporting { return (.warning, "Reads work, but writes are refused during the import; see ddbnode import status.") }
-        guard masterReport.acceptsWrites else { return (.critical, "Writes have stopped: the master, node \(masterReport.id), can't take them.") }
+        if masterReport.isImporting {
+            return (.warning, "Reads work, but writes are refused during the import; see ddbnode import status.")
+        }
+        guard masterReport.acceptsWrites else {
+            return (.critical, "Writes have stopped: the master, node \(masterReport.id), can't take them.")
+        }
         if masterReport.databaseUnresponsiveMs > Self.silenceThresholdMs {
             return (.critical, "Writes wait: the database of the master, node \(masterReport.id), does not answer.")
         }
         guard masterReport.hasAutomaticFailover, !reports.contains(where: \.isFailoverPaused) else {
             return (.warning, "Writes work. If the master fails, they stop until an operator acts.")
         }
-        guard let count = masterReport.failuresTolerated, count > 0 else { return (.warning, "Writes work, but one more failure and writes stop.") }
+        guard let count = masterReport.failuresTolerated, count > 0 else {
+            return (.warning, "Writes work, but one more failure and writes stop.")
+        }
         let explanation = "Any \(count == 1 ? "one node" : "\(count) nodes") may fail, and writes go on."
         return masterReport.hasHealthProblem || memberIDs.contains { problem(of: $0) != nil }
-            ? (.warning, "Writes work, but not every node is well. \(explanation)") : (.well, "All is well. \(explanation)")
+            ? (.warning, "Writes work, but not every node is well. \(explanation)")
+            : (.well, "All is well. \(explanation)")
     }
 
     /// Returns the node's problem as a phrase that follows "node N", or nil if it has none.
@@ -139,26 +164,39 @@ package struct ClusterSummary: Sendable {
     }
 
     /// Returns the summary as JSON, with Patroni's field names where they exist.
-    /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and errors, and the gateways'
-    ///   addresses and key IDs.
+    /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and
+    ///   errors, and the gateways' addresses and key IDs.
     package func json(isForOperator: Bool) -> JSON {
         let verdict = healthVerdict
         let overview: ClusterOverview = overview
         return .object(
             [
-                ("scope", .text(clusterName)), ("told_by", .number(localReport.id)), ("level", .text(verdict.level.rawValue)),
-                ("verdict", .text(verdict.explanation)),
-                ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
-                ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator) + siteFields(overview.member($0))) })),
+                ("scope", .text(clusterName)), ("told_by", .number(localReport.id)),
+                ("level", .text(verdict.level.rawValue)), ("verdict", .text(verdict.explanation)),
+                ("failures_tolerated", .number(masterReport?.failuresTolerated)),
+                ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
+                (
+                    "members",
+                    .list(
+                        memberIDs.map { .object(memberJSONFields($0, isForOperator) + siteFields(overview.member($0))) }
+                    )
+                ),
                 ("gateways", .list((masterReport?.gateways ?? []).map { $0.json(isForOperator: isForOperator) })),
-            ] + overview.adviceFields + (isForOperator ? masterReport?.backups.map { [("backups", Self.json($0))] } ?? [] : []))
+            ] + overview.adviceFields
+                + (isForOperator ? masterReport?.backups.map { [("backups", Self.json($0))] } ?? [] : [])
+        )
     }
 
     private static func json(_ backups: BackupTimes) -> JSON {
         let times: KeyValuePairs<String, Int> = [
-            "first_restorable": backups.firstRestorableMs, "last_restorable": backups.lastRestorableMs, "last_drill": backups.lastDrillMs,
+            "first_restorable": backups.firstRestorableMs, "last_restorable": backups.lastRestorableMs,
+            "last_drill": backups.lastDrillMs,
         ]
-        return .object(times.map { ($0, .text($1 == 0 ? nil : Moment(seconds: $1 / 1000).text)) } + [("summary", .text(backups.summary))])
+        return .object(
+            times.map { ($0, .text($1 == 0 ? nil : Moment(seconds: $1 / 1000).text)) } + [
+                ("summary", .text(backups.summary))
+            ]
+        )
     }
 
     private func siteFields(_ member: ClusterOverview.Member?) -> [(String, JSON)] {
@@ -167,8 +205,12 @@ package struct ClusterSummary: Sendable {
 
     private func memberJSONFields(_ id: Int, _ isForOperator: Bool) -> [(String, JSON)] {
         let address = memberSet.members.first { $0.id.rawValue == id }?.address.description
-        var members: [(String, JSON)] = [("name", .text("\(id)")), ("address", .text(address)), ("problem", .text(problem(of: id)))]
-        guard let node = report(id) else { return members + [("role", .text("unknown")), ("state", .text("unreachable"))] }
+        var members: [(String, JSON)] = [
+            ("name", .text("\(id)")), ("address", .text(address)), ("problem", .text(problem(of: id))),
+        ]
+        guard let node = report(id) else {
+            return members + [("role", .text("unknown")), ("state", .text("unreachable"))]
+        }
         let drivers = NodeAddress(node.mysqlAddress)
         members += [
             ("role", .text(node.isMaster ? "leader" : node.isWitness ? "witness" : "replica")),
@@ -176,13 +218,14 @@ package struct ClusterSummary: Sendable {
             ("host", .text(drivers?.host)), ("port", .number(drivers.map { Int($0.port) })),
             ("master_port", .text(node.masterPortAddress.isEmpty ? nil : node.masterPortAddress)),
             ("api_url", .text(node.httpURL.isEmpty ? nil : node.httpURL)),
-            ("timeline", .number(node.epoch)), ("applied", .text(node.appliedPosition)), ("lag", .number(node.lagBytes)),
-            ("lag_ms", .number(node.lagMs)),
+            ("timeline", .number(node.epoch)), ("applied", .text(node.appliedPosition)),
+            ("lag", .number(node.lagBytes)), ("lag_ms", .number(node.lagMs)),
             ("sync", .boolean(node.isSynchronous)), ("clients", .number(node.clientCount)),
             ("disk_free_bytes", .number(node.diskFreeBytes)), ("disk_size_bytes", .number(node.diskSizeBytes)),
             ("version", .text(node.version.isEmpty ? nil : node.version)),
             ("database_version", .text(node.databaseVersion.isEmpty ? nil : node.databaseVersion)),
         ]
-        return isForOperator ? members + [("health", .text(node.healthText)), ("progress", .text(node.progressText))] : members
+        return isForOperator
+            ? members + [("health", .text(node.healthText)), ("progress", .text(node.progressText))] : members
     }
 }

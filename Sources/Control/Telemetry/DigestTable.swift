@@ -3,7 +3,8 @@
 package struct DigestTable: Sendable {
     package static let digestsMax = 1000
     package static let columnNames = [
-        "digest", "count", "errors", "rows", "total_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms", "ran_here", "forwarded", "statement",
+        "digest", "count", "errors", "rows", "total_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms", "ran_here",
+        "forwarded", "statement",
     ]
     private static let shapeHashesMax = 8 * digestsMax
 
@@ -14,12 +15,14 @@ package struct DigestTable: Sendable {
 
     private var entries: [Entry] = []
     private var indexByText: [String: Int] = [:]
-    /// Entry indexes by shape, a hash of the statement without its literals. `IN` lists of different lengths give one entry several shapes.
+    /// Entry indexes by shape, a hash of the statement without its literals. `IN` lists of different lengths give one
+    /// entry several shapes.
     private var indexByShape: [UInt64: Int] = [:]
 
     package init() {}
 
-    /// - Parameter text: returns the statement without its literals. It is called only if the hash `shape` is not yet known.
+    /// - Parameter text: returns the statement without its literals. It is called only if the hash `shape` is not yet
+    ///   known.
     package mutating func add(_ run: StatementMeasurement, shape: UInt64, text: () -> String) {
         if let place = indexByShape[shape] { return entries[place].counters.add(run) }
         let text = text()
@@ -75,8 +78,12 @@ package struct DigestTable: Sendable {
         topByTotalTime(most).map { entry in
             let tally = entry.counters
             let times = entry.counters.durations
-            var row: [String?] = [Self.digest(of: entry.text), "\(times.count)", "\(tally.errorCount)", "\(tally.rowCount)"]
-            for time in [times.totalUs, times.percentile(50), times.percentile(95), times.percentile(99), times.longestUs] {
+            var row: [String?] = [
+                Self.digest(of: entry.text), "\(times.count)", "\(tally.errorCount)", "\(tally.rowCount)",
+            ]
+            for time in [
+                times.totalUs, times.percentile(50), times.percentile(95), times.percentile(99), times.longestUs,
+            ] {
                 row.append(time?.dividedBy1000Text)
             }
             return row + ["\(times.count - tally.forwardedCount)", "\(tally.forwardedCount)", entry.text]

@@ -27,7 +27,11 @@ package struct GatewayStatus: Equatable, Codable, Sendable {
     }
 
     func json(isForOperator: Bool) -> JSON {
-        let common: [(String, JSON)] = [("name", .text(name)), ("version", .text(version)), ("clients", .number(clientCount))]
-        return .object(common + (isForOperator ? [("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID))] : []))
+        let common: [(String, JSON)] = [
+            ("name", .text(name)), ("version", .text(version)), ("clients", .number(clientCount)),
+        ]
+        return .object(
+            common + (isForOperator ? [("address", .text(address)), ("key", .text(keyID.isEmpty ? nil : keyID))] : [])
+        )
     }
 }

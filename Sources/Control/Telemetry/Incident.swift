@@ -27,30 +27,35 @@ package struct Incident: Hashable, Sendable {
     /// Nil unless the history of activity marks the event.
     package var markKind: ActivityMark.Kind? {
         if [Self.failoverEvent, Self.switchoverEvent].contains(eventName) { return .master }
-        return ["configuration reloaded", "a setting of the database was changed"].contains(eventName) ? .configuration : nil
+        return ["configuration reloaded", "a setting of the database was changed"].contains(eventName)
+            ? .configuration : nil
     }
 
     /// A one-sentence description.
     package var summary: String { details["summary"] ?? EventSentences.sentence(for: eventName, details) }
 
-    private var sortedDetails: [(key: String, value: String)] { details.filter { $0.key != "summary" }.sorted { $0.key < $1.key } }
+    private var sortedDetails: [(key: String, value: String)] {
+        details.filter { $0.key != "summary" }.sorted { $0.key < $1.key }
+    }
 
     package var json: JSON { json(summary) }
 
     private func json(_ summary: String) -> JSON {
         .object([
-            ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(eventName)), ("summary", .text(summary)),
-            ("details", .object(sortedDetails.map { ($0, .text($1)) })),
+            ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(eventName)),
+            ("summary", .text(summary)), ("details", .object(sortedDetails.map { ($0, .text($1)) })),
         ])
     }
 
-    /// Merges several nodes' events, oldest first and without duplicates.
-    /// The summary of a failover or switchover also mentions the transactions that it caused to be truncated from a node's log.
+    /// Merges several nodes' events, oldest first and without duplicates. The summary of a failover or switchover also
+    /// mentions the transactions that it caused to be truncated from a node's log.
     private static func history(_ incidents: [Incident]) -> [(incident: Incident, summary: String)] {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
         let changes = all.filter { $0.eventName == failoverEvent || $0.eventName == switchoverEvent }
-        let costs = Dictionary(grouping: all.filter { $0.eventName == logTruncatedEvent }) { $0.causingMasterChange(among: changes) }
+        let costs = Dictionary(grouping: all.filter { $0.eventName == logTruncatedEvent }) {
+            $0.causingMasterChange(among: changes)
+        }
         return all.map { ($0, ([$0] + (costs[$0] ?? [])).map(\.summary).joined(separator: "; ")) }
     }
 
@@ -69,9 +74,12 @@ package struct Incident: Hashable, Sendable {
 
     private var epoch: UInt64 { details["epoch"].flatMap { UInt64($0) } ?? 0 }
 
-    /// For a log truncation, returns the change of master that caused it: the first one after the truncated transactions were written.
+    /// For a log truncation, returns the change of master that caused it: the first one after the truncated
+    /// transactions were written.
     private func causingMasterChange(among changes: [Incident]) -> Incident? {
-        guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else { return changes.first { $0.epoch == epoch } }
+        guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else {
+            return changes.first { $0.epoch == epoch }
+        }
         return changes.filter { $0.epoch > written && $0.epoch <= epoch }.min { $0.epoch < $1.epoch }
     }
 }

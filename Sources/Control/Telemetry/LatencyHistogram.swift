@@ -51,7 +51,8 @@ package struct LatencyHistogram: Equatable, Sendable {
 }
 
 extension Int {
-    /// The value divided by 1000, such as `1.234` for 1234. Used to print microseconds as milliseconds, or milliseconds as seconds.
+    /// The value divided by 1000, such as `1.234` for 1234. Used to print microseconds as milliseconds, or milliseconds
+    /// as seconds.
     package var dividedBy1000Text: String { "\(Double(self) / 1000)" }
 }
 

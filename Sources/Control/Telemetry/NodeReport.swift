@@ -73,8 +73,8 @@ package struct NodeReport: Equatable, Codable, Sendable {
     package var json: JSON {
         .object([
             ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
-            ("state", .text(isServing ? "running" : "\(state)")), ("replication_state", .text(isMaster ? nil : "\(state)")),
-            ("timeline", .number(epoch)),
+            ("state", .text(isServing ? "running" : "\(state)")),
+            ("replication_state", .text(isMaster ? nil : "\(state)")), ("timeline", .number(epoch)),
             ("lag", .number(lagBytes)), ("lag_ms", .number(lagMs)), ("pause", .boolean(isFailoverPaused)),
         ])
     }

@@ -1,6 +1,7 @@
 import ClusterModel
 
-/// A load balancer's health check, with Patroni's names and semantics. Source: Patroni's "REST API", health check endpoints.
+/// A load balancer's health check, with Patroni's names and semantics. Source: Patroni's "REST API", health check
+/// endpoints.
 package enum Probe: Sendable {
     case primary, leader, replica, readOnly, synchronous, readOnlySynchronous, asynchronous, liveness, readiness, health
 
@@ -27,8 +28,12 @@ package enum Probe: Sendable {
         let isMaster = node.isMaster && node.isServing
         // As in Patroni, a slave counts as streaming while it receives the log, even if it has not applied all of it.
         let isStreaming = node.isInContactWithMaster && node.state.isReplicating
-        let isInState = replicationState.map(MemberState.init(name:)).map { $0 == .streaming ? isStreaming : $0 == node.state } ?? true
-        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != .applyFailed && isInState && lag?.allows(node) ?? true
+        let isInState =
+            replicationState.map(MemberState.init(name:)).map { $0 == .streaming ? isStreaming : $0 == node.state }
+            ?? true
+        let isReplica =
+            !node.isMaster && !node.isWitness && node.isServing && node.state != .applyFailed && isInState
+            && lag?.allows(node) ?? true
         return switch self {
         case .primary: node.acceptsWrites
         case .leader: node.isMaster
@@ -52,7 +57,9 @@ extension Probe {
         switch self {
         case .primary, .leader, .liveness, .readiness: true
         case .replica, .readOnly, .synchronous, .readOnlySynchronous, .asynchronous, .health:
-            query.allSatisfy { name, value in !name.hasPrefix("tag_") || tags[String(name.dropFirst("tag_".count))] == value }
+            query.allSatisfy { name, value in
+                !name.hasPrefix("tag_") || tags[String(name.dropFirst("tag_".count))] == value
+            }
         }
     }
 }

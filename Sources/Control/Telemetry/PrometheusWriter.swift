@@ -1,8 +1,11 @@
-/// Writes metrics in Prometheus' text format, with the prefix `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
+/// Writes metrics in Prometheus' text format, with the prefix `ddbnode_`. Source:
+/// prometheus.io/docs/instrumenting/exposition_formats.
 package struct PrometheusWriter {
-    /// The `le` label of each histogram bucket, or nil if it is not exported. Exported bounds are 1, 2.5 and 5 per decade, from 100 µs to 100 s.
+    /// The `le` label of each histogram bucket, or nil if it is not exported. Exported bounds are 1, 2.5 and 5 per
+    /// decade, from 100 µs to 100 s.
     private static let bucketLabels: [String?] = LatencyHistogram.bucketUpperBoundsUs.enumerated().map { index, bound in
-        [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound) ? "le=\"\(formatNumber(Double(bound) / 1e6))\"} " : nil
+        [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound)
+            ? "le=\"\(formatNumber(Double(bound) / 1e6))\"} " : nil
     }
 
     package private(set) var text = ""
@@ -15,8 +18,12 @@ package struct PrometheusWriter {
     }
 
     /// - Parameter value: nil if the value is unknown or does not apply to this node's role.
-    package mutating func writeGauge(_ name: String, _ help: String, _ value: Int?) { writeGauges(name, help, value.map { [("", $0)] } ?? []) }
-    package mutating func writeBooleanGauge(_ name: String, _ help: String, _ value: Bool?) { writeGauge(name, help, value.map { $0 ? 1 : 0 }) }
+    package mutating func writeGauge(_ name: String, _ help: String, _ value: Int?) {
+        writeGauges(name, help, value.map { [("", $0)] } ?? [])
+    }
+    package mutating func writeBooleanGauge(_ name: String, _ help: String, _ value: Bool?) {
+        writeGauge(name, help, value.map { $0 ? 1 : 0 })
+    }
 
     package mutating func writeGauge(_ name: String, _ help: String, milliseconds: Int?) {
         writeMetricFamily(name + "_seconds", "gauge", help, milliseconds.map { [("", $0.dividedBy1000Text)] } ?? [])
@@ -34,7 +41,11 @@ package struct PrometheusWriter {
         writeMetricFamily(name + "_seconds_total", "counter", help, [("", milliseconds.dividedBy1000Text)])
     }
 
-    package mutating func writeHistograms(_ name: String, _ help: String, _ values: [(labels: String, value: LatencyHistogram)]) {
+    package mutating func writeHistograms(
+        _ name: String,
+        _ help: String,
+        _ values: [(labels: String, value: LatencyHistogram)]
+    ) {
         writeMetricFamily(name + "_seconds", "histogram", help, [])
         for (labels, durations) in values {
             let bucket = "ddbnode_\(name)_seconds_bucket{" + (labels.isEmpty ? "" : labels + ",")
@@ -49,7 +60,12 @@ package struct PrometheusWriter {
         }
     }
 
-    private mutating func writeMetricFamily(_ name: String, _ type: String, _ help: String, _ samples: [(String, String)]) {
+    private mutating func writeMetricFamily(
+        _ name: String,
+        _ type: String,
+        _ help: String,
+        _ samples: [(String, String)]
+    ) {
         append("# HELP ddbnode_", name, " ", help, "\n# TYPE ddbnode_", name, " ", type, "\n")
         for (labels, value) in samples { writeSample(name, labels, value) }
     }

@@ -10,7 +10,8 @@ package struct Redundancy {
         reachableNodes = nodes.filter { $0.state != .away && $0.lastSeenMs.map { $0 <= limit } ?? false }
     }
 
-    /// Returns how many more nodes may fail, in the worst case, without stopping writes. Only slaves that could become master count as spares.
+    /// Returns how many more nodes may fail, in the worst case, without stopping writes. Only slaves that could become
+    /// master count as spares.
     /// - Parameters:
     ///   - copies: the number of nodes that must hold a commit.
     ///   - inSync: the nodes that the witness would vote for, if there is a witness.

@@ -22,7 +22,8 @@ package struct SettingsNote: Equatable, Sendable {
 
 /// The part of a node's report that concerns its configuration.
 package struct SettingsSummary: Equatable, Codable, Sendable {
-    /// The keys that wait for a restart, those in which the node overrides the cluster, and those whose cluster value it cannot use.
+    /// The keys that wait for a restart, those in which the node overrides the cluster, and those whose cluster value
+    /// it cannot use.
     package var pendingKeys: [String] = [], overriddenKeys: [String] = [], unusableKeys: [String] = []
     package var isReloadRefused: Bool = false
     /// The values that should be equal on all nodes with data, by key.
@@ -34,13 +35,18 @@ package struct SettingsSummary: Equatable, Codable, Sendable {
         let nodes: [(id: Int, settings: SettingsSummary)] = reports.sorted { $0.id < $1.id }.compactMap { report in
             report.settings.map { (report.id, $0) }
         }
-        func grouped(_ keys: (SettingsSummary) -> [String], _ sentence: (_ nodes: String, _ keys: String) -> String) -> [String] {
-            Dictionary(grouping: nodes.filter { !keys($0.settings).isEmpty }) { keys($0.settings) }.sorted { $0.value[0].id < $1.value[0].id }
-                .map { sentence(nodeList($0.value.map(\.id)), $0.key.joined(separator: ", ")) }
+        func grouped(_ keys: (SettingsSummary) -> [String], _ sentence: (_ nodes: String, _ keys: String) -> String)
+            -> [String]
+        {
+            Dictionary(grouping: nodes.filter { !keys($0.settings).isEmpty }) { keys($0.settings) }.sorted {
+                $0.value[0].id < $1.value[0].id
+            }
+            .map { sentence(nodeList($0.value.map(\.id)), $0.key.joined(separator: ", ")) }
         }
         let stores: [SettingsSummary] = reports.filter { !$0.isWitness }.compactMap(\.settings)
         let explained: Set<String> = Set(stores.flatMap { $0.pendingKeys + $0.overriddenKeys + $0.unusableKeys })
-        let differing: [String] = Set(stores.flatMap(\.sharedValues.keys)).subtracting(explained).sorted().filter { key in
+        let differing: [String] = Set(stores.flatMap(\.sharedValues.keys)).subtracting(explained).sorted().filter {
+            key in
             Set(stores.map { $0.sharedValues[key] }).count > 1
         }
         let refusing: [Int] = nodes.filter(\.settings.isReloadRefused).map(\.id)
@@ -58,5 +64,6 @@ package struct SettingsSummary: Equatable, Codable, Sendable {
 /// Returns "node 1" or "nodes 1, 2 and 3".
 package func nodeList(_ ids: [Int]) -> String {
     let names: [String] = ids.sorted().map(String.init)
-    return names.count == 1 ? "node \(names[0])" : "nodes \(names.dropLast().joined(separator: ", ")) and \(names.last ?? "")"
+    return names.count == 1
+        ? "node \(names[0])" : "nodes \(names.dropLast().joined(separator: ", ")) and \(names.last ?? "")"
 }

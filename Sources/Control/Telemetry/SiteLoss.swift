@@ -17,19 +17,25 @@ package struct SiteLoss: Equatable, Sendable {
         self.site = site
         leavesData = rest.contains { !$0.isWitness }
         writesContinue = canCommit && (cluster.hasAutomaticFailover ? hasMajority : !losesMaster)
-        mayLoseWrites = !leavesData || losesMaster && cluster.members.count { $0.site == site && $0.votes && !$0.isWitness } >= copies
+        mayLoseWrites =
+            !leavesData
+            || losesMaster && cluster.members.count { $0.site == site && $0.votes && !$0.isWitness } >= copies
     }
 
     package var sentence: String {
         guard leavesData else { return "If site \(site) is lost, no current copy of the data remains." }
-        let loss: String = mayLoseWrites ? "The last acknowledged writes may be lost." : "No acknowledged write is lost."
-        return "If site \(site) is lost, \(writesContinue ? "writes go on" : "writes stop until an operator acts"). \(loss)"
+        let loss: String =
+            mayLoseWrites ? "The last acknowledged writes may be lost." : "No acknowledged write is lost."
+        return
+            """
+            If site \(site) is lost, \(writesContinue ? "writes go on" : "writes stop until an operator acts"). \(loss)
+            """
     }
 
     package var json: JSON {
         .object([
-            ("name", .text(site)), ("writes_continue", .boolean(writesContinue)), ("may_lose_writes", .boolean(mayLoseWrites)),
-            ("if_lost", .text(sentence)),
+            ("name", .text(site)), ("writes_continue", .boolean(writesContinue)),
+            ("may_lose_writes", .boolean(mayLoseWrites)), ("if_lost", .text(sentence)),
         ])
     }
 }
@@ -47,16 +53,25 @@ extension ClusterOverview {
     package var lostSiteNote: String? {
         let lost: [String] = siteNames.filter { site in members.allSatisfy { $0.site != site || $0.state == nil } }
         guard isMajorityLost, !lost.isEmpty else { return nil }
-        return "No node of site \(lost.joined(separator: " or ")) answers. Only if that is lost and fenced, run ddbnode promote --force --site-lost."
+        return
+            """
+            No node of site \(lost.joined(separator: " or ")) answers. Only if that is lost and fenced, run ddbnode \
+            promote --force --site-lost.
+            """
     }
 
     /// Says why the master is not in the preferred site. It is nil if the master is there.
     package var preferenceNote: String? {
         guard let preferredSite, let master, master.site != preferredSite else { return nil }
         guard members.contains(where: { $0.site == preferredSite && $0.votes && !$0.isWitness }) else {
-            return "The preferred site \(preferredSite) has no voting node with data, so the master stays in site \(master.site)."
+            return
+                """
+                The preferred site \(preferredSite) has no voting node with data, so the master stays in site \
+                \(master.site).
+                """
         }
         return "The master is outside the preferred site \(preferredSite), "
-            + (isFailoverPaused ? "and stays there while failover is paused." : "and hands over once a node there has stayed healthy.")
+            + (isFailoverPaused
+                ? "and stays there while failover is paused." : "and hands over once a node there has stayed healthy.")
     }
 }

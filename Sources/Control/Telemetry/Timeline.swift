@@ -11,7 +11,13 @@ package struct Timeline: Sendable {
     /// - Parameters:
     ///   - statements: the totals since the start.
     ///   - sequence: the sequence number of the last applied transaction, or nil if the node is not serving.
-    package mutating func addSample(_ statements: StatementCounters, sequence: UInt64?, lagMs: Int?, nowMs: Int, wallMs: Int) {
+    package mutating func addSample(
+        _ statements: StatementCounters,
+        sequence: UInt64?,
+        lagMs: Int?,
+        nowMs: Int,
+        wallMs: Int
+    ) {
         defer { previousTotals = (nowMs, statements, sequence) }
         guard let previousTotals, previousTotals.nowMs < nowMs else { return }
         let times = statements.durations.samplesSince(previousTotals.statements.durations)
@@ -20,8 +26,11 @@ package struct Timeline: Sendable {
         samples.append((wallMs, [nowMs - previousTotals.nowMs, times.count, commits, times.percentile(99), lagMs]))
     }
 
-    /// Returns a row per sample: Unix time (ms), interval (ms), statements, transactions, p99 latency (µs) and lag (ms).
+    /// Returns a row per sample: Unix time (ms), interval (ms), statements, transactions, p99 latency (µs) and lag
+    /// (ms).
     package func rows(afterMs: Int) -> [[String?]] {
-        samples.reversed().prefix { $0.atMs > afterMs }.reversed().map { ([$0.atMs] + $0.values).map { $0.map { String($0) } } }
+        samples.reversed().prefix { $0.atMs > afterMs }.reversed().map {
+            ([$0.atMs] + $0.values).map { $0.map { String($0) } }
+        }
     }
 }

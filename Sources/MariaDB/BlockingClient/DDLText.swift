@@ -5,7 +5,9 @@ package struct DDLText: Equatable, Sendable {
     package init(_ bytes: [UInt8]) { self.bytes = bytes }
 
     /// - Parameter column: the index of the result's column that has the statement.
-    package init(_ row: BlockingConnection.Row?, column: Int) { bytes = row?.dropFirst(column).first?.flatMap(\.self) ?? [] }
+    package init(_ row: BlockingConnection.Row?, column: Int) {
+        bytes = row?.dropFirst(column).first?.flatMap(\.self) ?? []
+    }
 
     /// Edits the keywords. `edit` sees each byte as one Unicode scalar, so it must insert only ASCII.
     package func editing(_ edit: (String) -> String) -> DDLText {

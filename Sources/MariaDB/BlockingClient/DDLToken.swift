@@ -2,8 +2,8 @@ import StatementGate
 
 /// A name, a string, a word or one other byte of a statement that a server has printed, with the blanks before it.
 ///
-/// The gate's lexer finds its end. Unlike the gate's tokens, these keep every byte, so that a statement can be edited and put together again. The
-/// session that printed it must quote names with backquotes.
+/// The gate's lexer finds its end. Unlike the gate's tokens, these keep every byte, so that a statement can be edited
+/// and put together again. The session that printed it must quote names with backquotes.
 package struct DDLToken: Equatable, Sendable {
     package var blanks: [UInt8]
     package var bytes: [UInt8]
@@ -34,8 +34,11 @@ package struct DDLToken: Equatable, Sendable {
         split(bytes, depth: depth) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
     }
 
-    /// Splits text that a client has written, whose comments count as blanks. The server stores no marks of executable comments.
-    package static func split(written bytes: [UInt8]) -> [DDLToken] { split(bytes, depth: 0, startOfToken: startAfterComments) }
+    /// Splits text that a client has written, whose comments count as blanks. The server stores no marks of executable
+    /// comments.
+    package static func split(written bytes: [UInt8]) -> [DDLToken] {
+        split(bytes, depth: 0, startOfToken: startAfterComments)
+    }
 
     private static func startAfterComments(in text: ArraySlice<UInt8>) -> Int? {
         var rest: ArraySlice<UInt8> = text.drop { $0 <= 0x20 }
@@ -54,7 +57,9 @@ package struct DDLToken: Equatable, Sendable {
         return nil
     }
 
-    private static func split(_ bytes: [UInt8], depth outer: Int, startOfToken: (ArraySlice<UInt8>) -> Int?) -> [DDLToken] {
+    private static func split(_ bytes: [UInt8], depth outer: Int, startOfToken: (ArraySlice<UInt8>) -> Int?)
+        -> [DDLToken]
+    {
         var tokens: [DDLToken] = []
         var depth: Int = outer
         var index: Int = 0

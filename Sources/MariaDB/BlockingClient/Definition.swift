@@ -39,29 +39,42 @@ package struct Definition: Sendable {
 
     /// The table, the sequence or the view whose renaming or removal takes this object along.
     package var owner: QualifiedName? {
-        [.table, .sequence, .view].contains(kind) ? qualifiedName : triggerTable.map { QualifiedName(database: database, table: $0) }
+        [.table, .sequence, .view].contains(kind)
+            ? qualifiedName : triggerTable.map { QualifiedName(database: database, table: $0) }
     }
 
     // MARK: Reading
 
     /// Returns the objects without their statements.
-    package static func list(on server: BlockingConnection, in only: String? = nil) throws(OperationFailure) -> [Definition] {
+    package static func list(on server: BlockingConnection, in only: String? = nil) throws(OperationFailure)
+        -> [Definition]
+    {
         let comment: String = server.isMariaDB ? "SCHEMA_COMMENT" : "''"
         let queries: [(fields: String, view: String, database: String, order: String)] = [
             ("'DATABASE', SCHEMA_NAME, '', DEFAULT_COLLATION_NAME, \(comment)", "SCHEMATA", "SCHEMA_NAME", "2"),
-            ("IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_SCHEMA, TABLE_NAME", "TABLES", "TABLE_SCHEMA", "2, 3"),
+            (
+                "IF(TABLE_TYPE IN ('VIEW', 'SEQUENCE'), TABLE_TYPE, 'TABLE'), TABLE_SCHEMA, TABLE_NAME", "TABLES",
+                "TABLE_SCHEMA", "2, 3"
+            ),
             ("ROUTINE_TYPE, ROUTINE_SCHEMA, ROUTINE_NAME", "ROUTINES", "ROUTINE_SCHEMA", "2, 3"),
-            ("'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_ORDER, EVENT_OBJECT_TABLE", "TRIGGERS", "TRIGGER_SCHEMA", "4, 2, 3"),
+            (
+                "'TRIGGER', TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_ORDER, EVENT_OBJECT_TABLE", "TRIGGERS",
+                "TRIGGER_SCHEMA", "4, 2, 3"
+            ),
             ("'EVENT', EVENT_SCHEMA, EVENT_NAME", "EVENTS", "EVENT_SCHEMA", "2, 3"),
         ]
         var rows: [[String]] = []
         for (fields, view, database, order) in queries {
-            let condition: String = Table.isImported(database) + (only.map { " AND \(database) = \(Quoting.stringLiteral($0))" } ?? "")
-            rows += try server.textRows("SELECT \(fields) FROM information_schema.\(view) WHERE \(condition) ORDER BY \(order)")
+            let condition: String =
+                Table.isImported(database) + (only.map { " AND \(database) = \(Quoting.stringLiteral($0))" } ?? "")
+            rows += try server.textRows(
+                "SELECT \(fields) FROM information_schema.\(view) WHERE \(condition) ORDER BY \(order)"
+            )
         }
         // A file system's lost+found appears as a database.
         return Kind.allCases.flatMap { kind in
-            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") && $0[1] == only ?? $0[1] }.map { row in
+            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") && $0[1] == only ?? $0[1] }.map {
+                row in
                 var definition: Definition = Definition(kind: kind, database: row[1], name: row[2])
                 if kind == .database { definition.attributes = ["collation": row[3], "comment": row[4]] }
                 if kind == .trigger { definition.attributes = ["order": row[3]] }
@@ -76,7 +89,8 @@ package struct Definition: Sendable {
         try server.run("SET SESSION character_set_results=binary, sql_mode='NO_DIR_IN_CREATE'")
     }
 
-    package static func all(on server: BlockingConnection, where isWanted: (Definition) -> Bool = { _ in true }) throws(OperationFailure)
+    package static func all(on server: BlockingConnection, where isWanted: (Definition) -> Bool = { _ in true })
+        throws(OperationFailure)
         -> [Definition]
     {
         try prepare(server)
@@ -100,7 +114,8 @@ package struct Definition: Sendable {
             case .database, .sequence, .table: ["sql"]
             case .view: ["sql"] + charsets
             case .event: ["sql_mode", "time_zone", "sql"] + charsets + ["database_collation"]
-            case .package, .packageBody, .function, .procedure, .trigger: ["sql_mode", "sql"] + charsets + ["database_collation"]
+            case .package, .packageBody, .function, .procedure, .trigger:
+                ["sql_mode", "sql"] + charsets + ["database_collation"]
             }
         for (column, value) in zip(columns, row.dropFirst()) {
             switch column {
@@ -109,7 +124,9 @@ package struct Definition: Sendable {
             default: session[column] = String(decoding: value ?? [], as: UTF8.self)
             }
         }
-        guard !sql.bytes.isEmpty else { throw OperationFailure("the server hides its definition; grant the account SELECT ON *.*") }
+        guard !sql.bytes.isEmpty else {
+            throw OperationFailure("the server hides its definition; grant the account SELECT ON *.*")
+        }
         if kind == .table {
             var exact: TableDefinition = TableDefinition(sql)
             try exact.restoreExactValues(of: quotedName, on: server)
@@ -127,7 +144,11 @@ package struct Definition: Sendable {
         else { return }
         let stored: String = kind == .event ? "mysql.event WHERE" : "mysql.proc WHERE type = '\(kind.rawValue)' AND"
         let bodyBytes: String = try server.textValue(
-            "SELECT LENGTH(body) FROM \(stored) db = \(Quoting.stringLiteral(database)) AND name = \(Quoting.stringLiteral(name))")
+            """
+            SELECT LENGTH(body) FROM \(stored) db = \(Quoting.stringLiteral(database)) AND name = \
+            \(Quoting.stringLiteral(name))
+            """
+        )
         let body: ArraySlice<UInt8> = sql.bytes.suffix(Int(bodyBytes) ?? .max)
         let headBytes: [UInt8] = Array(sql.bytes[..<body.startIndex])
         var head: [DDLToken] = DDLToken.split(headBytes)
@@ -160,7 +181,9 @@ package struct Definition: Sendable {
         let defaults: [String: String] = ["sql_mode": "NO_ENGINE_SUBSTITUTION", "time_zone": "+00:00"]
         let assignments: [String] = defaults.merging(session) { $1 }.map { "\($0)=\(Quoting.stringLiteral($1))" }
         // The server would drop an event at once whose time has passed.
-        try target.run("SET SESSION timestamp=\(kind == .event ? "1" : "DEFAULT"), " + assignments.joined(separator: ", "))
+        try target.run(
+            "SET SESSION timestamp=\(kind == .event ? "1" : "DEFAULT"), " + assignments.joined(separator: ", ")
+        )
         defer { try? target.run("SET NAMES utf8mb4") }
         try target.run(bytes: table?.statement(named: quotedName) ?? sql.bytes)
     }

@@ -29,7 +29,8 @@ package struct OperationFailure: Error, CustomStringConvertible {
     }
 
     /// Reports an error of another type by its description.
-    package static func catching<Value, Failure>(_ body: () throws(Failure) -> Value) throws(OperationFailure) -> Value {
+    package static func catching<Value, Failure>(_ body: () throws(Failure) -> Value) throws(OperationFailure) -> Value
+    {
         do throws(Failure) { return try body() } catch { throw OperationFailure("\(error)") }
     }
 }

@@ -24,7 +24,8 @@ extension Sequence where Element: Sendable {
     /// Runs `work` for up to `width` elements at a time, and passes the results to `use` in order. After a failure, the
     /// work that has begun ends in the background.
     package func overlapping<Value: Sendable>(
-        _ width: Int, _ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value,
+        _ width: Int,
+        _ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value,
         use: (Value) throws(OperationFailure) -> Void = { _ in }
     ) throws(OperationFailure) {
         var running: [Pending<Value>] = []
@@ -35,7 +36,8 @@ extension Sequence where Element: Sendable {
         for pending in running { try use(try pending.value()) }
     }
 
-    package func concurrentMap<Value: Sendable>(_ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value) throws(OperationFailure)
+    package func concurrentMap<Value: Sendable>(_ work: @escaping @Sendable (Element) throws(OperationFailure) -> Value)
+        throws(OperationFailure)
         -> [Value]
     {
         var values: [Value] = []

@@ -25,21 +25,31 @@ package final class RowLoader: Sendable {
     }
 
     /// - Parameter progress: receives the number of rows that have been read so far.
-    package func copy(_ table: Table, from source: BlockingConnection, into name: String, progress: (Int) throws(OperationFailure) -> Void)
+    package func copy(
+        _ table: Table,
+        from source: BlockingConnection,
+        into name: String,
+        progress: (Int) throws(OperationFailure) -> Void
+    )
         throws(OperationFailure)
     {
         if !table.period.isEmpty {
-            try withIdleConnection { target throws(OperationFailure) in try Self.copyEmptyPeriods(of: table, from: source, into: name, on: target) }
+            try withIdleConnection { target throws(OperationFailure) in
+                try Self.copyEmptyPeriods(of: table, from: source, into: name, on: target)
+            }
         }
         let columns = table.columns + table.period
         var expressions = columns.map(\.expression)
-        if let end = table.period.last?.expression { expressions[columns.count - 1] = "IF(\(end) >= '2038-01-19 03:14:07', '\(endOfTime)', \(end))" }
+        if let end = table.period.last?.expression {
+            expressions[columns.count - 1] = "IF(\(end) >= '2038-01-19 03:14:07', '\(endOfTime)', \(end))"
+        }
         let names = columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
         let head = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
         let literals = columns.map(\.literal)
         let query =
             "SELECT \(expressions.joined(separator: ",")) FROM \(table.quotedName)"
-            + (table.period.isEmpty ? "" : " FOR SYSTEM_TIME ALL WHERE " + table.period.map(\.expression).joined(separator: " <> "))
+            + (table.period.isEmpty
+                ? "" : " FOR SYSTEM_TIME ALL WHERE " + table.period.map(\.expression).joined(separator: " <> "))
         var statement = head
         var rowCount = 0
         try source.forEachRow(query) { values throws(OperationFailure) in
@@ -55,7 +65,9 @@ package final class RowLoader: Sendable {
         if statement.count > head.count { try submit(statement, of: table) }
     }
 
-    private func withIdleConnection(_ body: (BlockingConnection) throws(OperationFailure) -> Void) throws(OperationFailure) {
+    private func withIdleConnection(_ body: (BlockingConnection) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
         idleCount.wait()
         let connection: BlockingConnection = idle.withLock { $0.removeLast() }
         defer {
@@ -67,10 +79,16 @@ package final class RowLoader: Sendable {
 
     /// A statement that writes one key twice leaves a history row whose period is empty. The server refuses to insert
     /// such a row, so it is inserted and deleted at its own instant. The copy must have no current rows yet.
-    private static func copyEmptyPeriods(of table: Table, from source: BlockingConnection, into name: String, on target: BlockingConnection)
+    private static func copyEmptyPeriods(
+        of table: Table,
+        from source: BlockingConnection,
+        into name: String,
+        on target: BlockingConnection
+    )
         throws(OperationFailure)
     {
-        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression) else { return }
+        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression)
+        else { return }
         let values: String = (["UNIX_TIMESTAMP(\(start))"] + table.columns.map(\.expression)).joined(separator: ",")
         let names: String = table.columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
         defer { try? target.run("SET timestamp = DEFAULT") }
@@ -84,7 +102,11 @@ package final class RowLoader: Sendable {
         }
     }
 
-    package static func append(_ values: [UnsafeRawBufferPointer?], _ literals: [Table.Column.Literal], to statement: inout [UInt8]) {
+    package static func append(
+        _ values: [UnsafeRawBufferPointer?],
+        _ literals: [Table.Column.Literal],
+        to statement: inout [UInt8]
+    ) {
         for index in values.indices {
             statement.append(UInt8(ascii: index == 0 ? "(" : ","))
             guard let value = values[index] else {
@@ -98,7 +120,8 @@ package final class RowLoader: Sendable {
             }
             statement += (literals[index] == .bytes ? "_binary'" : "'").utf8
             var start = 0
-            for offset in value.indices where value[offset] == UInt8(ascii: "'") || value[offset] == UInt8(ascii: "\\") {
+            for offset in value.indices where value[offset] == UInt8(ascii: "'") || value[offset] == UInt8(ascii: "\\")
+            {
                 statement += UnsafeRawBufferPointer(rebasing: value[start..<offset])
                 statement.append(UInt8(ascii: "\\"))
                 start = offset
@@ -110,13 +133,16 @@ package final class RowLoader: Sendable {
     }
 
     private static func isPartOfNumber(_ byte: UInt8) -> Bool {
-        (0x30...0x39).contains(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".") || byte == UInt8(ascii: "e")
+        (0x30...0x39).contains(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".")
+            || byte == UInt8(ascii: "e")
     }
 
     private func submit(_ statement: [UInt8], of table: Table) throws(OperationFailure) {
         if let error = failure.withLock(\.self) { throw error }
         guard statement.count < packetBytesMax else {
-            throw OperationFailure("a row of \(table.quotedName) is too large; raise max_allowed_packet in database.options on all nodes")
+            throw OperationFailure(
+                "a row of \(table.quotedName) is too large; raise max_allowed_packet in database.options on all nodes"
+            )
         }
         idleCount.wait()
         let connection = idle.withLock { $0.removeLast() }

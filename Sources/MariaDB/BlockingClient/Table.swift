@@ -13,7 +13,9 @@ package struct Table: Equatable, Sendable {
 
         package var literal: Literal {
             switch type {
-            case "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit", "enum", "set": .number
+            case "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit", "enum",
+                "set":
+                .number
             case "date", "datetime", "timestamp", "time", "year", "inet4", "inet6", "uuid": .text
             default: .bytes
             }
@@ -21,7 +23,9 @@ package struct Table: Equatable, Sendable {
 
         /// The server rounds a FLOAT to six digits when it prints it, and two members of an ENUM can have the same
         /// text.
-        package var expression: String { Quoting.identifier(name) + (["float", "double"].contains(type) ? "+0e0" : isBitField ? "|0" : "") }
+        package var expression: String {
+            Quoting.identifier(name) + (["float", "double"].contains(type) ? "+0e0" : isBitField ? "|0" : "")
+        }
         private var isBitField: Bool { ["bit", "enum", "set"].contains(type) }
     }
 
@@ -49,7 +53,9 @@ package struct Table: Equatable, Sendable {
     package func checksumSQL(ofCopy copy: String? = nil) -> String {
         let values: [ColumnSchema] = (columns + zonedColumns).map { ColumnSchema(name: $0.name, type: $0.type) }
         // MySQL does not print every member, so the same number may stand for another one.
-        let members: [ColumnSchema] = columns.filter { ["enum", "set"].contains($0.type) }.map { ColumnSchema(name: $0.name, type: "varchar") }
+        let members: [ColumnSchema] = columns.filter { ["enum", "set"].contains($0.type) }.map {
+            ColumnSchema(name: $0.name, type: "varchar")
+        }
         return ChecksumSQL.selectChecksum(of: values + members, from: copy ?? quotedName)
     }
 
@@ -65,14 +71,18 @@ package struct Table: Equatable, Sendable {
 
     /// The databases that belong to a server or to a node, and are not imported.
     package static let systemDatabases: [String] = SchemaScope.systemDatabases + ["ddbnode"]
-    package static func isImported(_ column: String) -> String { "\(column) NOT IN \(SchemaScope.reservedDatabasesSQL)" }
+    package static func isImported(_ column: String) -> String {
+        "\(column) NOT IN \(SchemaScope.reservedDatabasesSQL)"
+    }
 
     package static func all(on server: BlockingConnection) throws(OperationFailure) -> [Table] {
         try read(on: server, where: isImported("TABLE_SCHEMA"))
     }
 
     package static func all(in database: String, on server: BlockingConnection) throws(OperationFailure) -> [Table] {
-        try read(on: server, where: "TABLE_SCHEMA = \(Quoting.stringLiteral(database))").filter { $0.database == database }
+        try read(on: server, where: "TABLE_SCHEMA = \(Quoting.stringLiteral(database))").filter {
+            $0.database == database
+        }
     }
 
     package static func timeZoneTables(on server: BlockingConnection) throws(OperationFailure) -> [Table] {
@@ -80,13 +90,18 @@ package struct Table: Equatable, Sendable {
     }
 
     /// Returns nil for a view or a sequence too.
-    package static func named(database: String, name: String, on server: BlockingConnection) throws(OperationFailure) -> Table? {
+    package static func named(database: String, name: String, on server: BlockingConnection) throws(OperationFailure)
+        -> Table?
+    {
         try read(on: server, where: SchemaScope(.tables, database: database, name: name).condition()).first
     }
 
-    private static func read(on server: BlockingConnection, where condition: String) throws(OperationFailure) -> [Table] {
+    private static func read(on server: BlockingConnection, where condition: String) throws(OperationFailure) -> [Table]
+    {
         let found: [TableDescription] = try server.tables(TableQuery(where: condition, [.sizes, .columns]))
-        return found.filter { $0.type != "VIEW" && $0.type != "SEQUENCE" }.map(Table.init).sorted { ($0.database, $0.name) < ($1.database, $1.name) }
+        return found.filter { $0.type != "VIEW" && $0.type != "SEQUENCE" }.map(Table.init).sorted {
+            ($0.database, $0.name) < ($1.database, $1.name)
+        }
     }
 }
 
@@ -95,10 +110,21 @@ extension Table {
         func columns(where isWanted: (TableDescription.Column) -> Bool) -> [Column] {
             table.columns.filter(isWanted).map { Column(name: $0.name, type: $0.type) }
         }
-        self.init(database: table.name.database, name: table.name.name, engine: table.engine, rowCount: table.rowCount, bytes: table.bytes)
+        self.init(
+            database: table.name.database,
+            name: table.name.name,
+            engine: table.engine,
+            rowCount: table.rowCount,
+            bytes: table.bytes
+        )
         self.columns = columns { $0.generation.isEmpty }
-        let zonedTerms: [String] = columns { $0.type == "timestamp" }.map { Quoting.identifier($0.name) } + ["unix_timestamp(", "from_unixtime("]
-        zonedColumns = columns { column in column.isStoredGenerated && zonedTerms.contains { column.generation.contains($0) } }
+        let zonedTerms: [String] =
+            columns { $0.type == "timestamp" }.map { Quoting.identifier($0.name) } + [
+                "unix_timestamp(", "from_unixtime(",
+            ]
+        zonedColumns = columns { column in
+            column.isStoredGenerated && zonedTerms.contains { column.generation.contains($0) }
+        }
         hasKey = table.columns.contains(where: \.isInPrimaryKey)
         guard table.isVersioned else { return }
         period = [("ROW START", "row_start"), ("ROW END", "row_end")].map { expression, implicitName in

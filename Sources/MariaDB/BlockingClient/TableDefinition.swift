@@ -2,10 +2,12 @@ import ClusterModel
 
 /// The result of SHOW CREATE TABLE, divided into its columns, keys and constraints.
 ///
-/// The server prints that text in utf8mb3, and so turns other characters of ENUM members and of literal defaults into `?`.
-/// It prints only six digits of a FLOAT. `restoreExactValues` asks the server for these values.
+/// The server prints that text in utf8mb3, and so turns other characters of ENUM members and of literal defaults into
+/// `?`. It prints only six digits of a FLOAT. `restoreExactValues` asks the server for these values.
 package struct TableDefinition: Equatable, Sendable {
-    private static let wordsAfterDefault: Set<String> = ["on", "auto_increment", "comment", "check", "invisible", "without", "ref_system_id", "/"]
+    private static let wordsAfterDefault: Set<String> = [
+        "on", "auto_increment", "comment", "check", "invisible", "without", "ref_system_id", "/",
+    ]
     /// The default of any other type is printed as an expression, which is exact.
     private static let typesWithLiteralDefault: Set<String> = ["char", "varchar", "binary", "varbinary", "enum", "set"]
 
@@ -21,7 +23,8 @@ package struct TableDefinition: Equatable, Sendable {
         items = tokens[start..<end].split { $0.depth == 0 && $0.word == "," }.map(Array.init)
         options = DDLToken.split(tokens.dropFirst(end + 1).bytes)
         // MySQL puts the partitions into a comment.
-        guard let first = (options.range(of: "/ * ! _ partition by") ?? options.range(of: "partition by"))?.lowerBound else { return }
+        guard let first = (options.range(of: "/ * ! _ partition by") ?? options.range(of: "partition by"))?.lowerBound
+        else { return }
         partitions = Array(options[first...])
         options.removeSubrange(first...)
     }
@@ -35,14 +38,17 @@ package struct TableDefinition: Equatable, Sendable {
 
     package var foreignKeys: [[DDLToken]] { items.filter { $0.has("constraint _ foreign key") } }
 
-    /// Lets the defaults draw from the sequences of another database, and removes those that draw from any other. Returns their columns.
+    /// Lets the defaults draw from the sequences of another database, and removes those that draw from any other.
+    /// Returns their columns.
     package mutating func moveSequences(of database: String, to copy: String?) -> [String] {
         var columns: [String] = []
         for (index, item) in items.enumerated() {
             guard let range = Self.defaultClause(of: item) else { continue }
             // The server prints a call as the function, a parenthesis, the database, a dot and the sequence.
             let names: [Int] = range.filter { ["nextval", "lastval", "setval"].contains(item[$0].word) }.map { $0 + 2 }
-            if let copy, names.allSatisfy({ $0 + 1 < item.count && item[$0].content == database && item[$0 + 1].word == "." }) {
+            if let copy,
+                names.allSatisfy({ $0 + 1 < item.count && item[$0].content == database && item[$0 + 1].word == "." })
+            {
                 for name in names { items[index][name].bytes = Array(Quoting.identifier(copy).utf8) }
             } else if !names.isEmpty {
                 items[index].removeSubrange(range)
@@ -55,11 +61,14 @@ package struct TableDefinition: Equatable, Sendable {
     /// MariaDB 10.11 and 11.8 print that word in different places.
     package mutating func moveInvisibleToEnd() {
         for (index, item) in items.enumerated() {
-            if let found = item.firstIndex(where: { $0.depth == 0 && $0.word == "invisible" }) { items[index].append(items[index].remove(at: found)) }
+            if let found = item.firstIndex(where: { $0.depth == 0 && $0.word == "invisible" }) {
+                items[index].append(items[index].remove(at: found))
+            }
         }
     }
 
-    /// Keeps what MariaDB 10.11 prints reliably of a binary default, which is ASCII other than `?`. The result serves only for a comparison.
+    /// Keeps what MariaDB 10.11 prints reliably of a binary default, which is ASCII other than `?`. The result serves
+    /// only for a comparison.
     package mutating func reduceBinaryDefaults() {
         let escapes: [UInt8: String] = [0: "\\0", 0x0A: "\\n", 0x0D: "\\r", 0x5C: "\\\\", 0x27: "''"]
         for (index, item) in items.enumerated() where item.count > 2 && item[1].word.hasSuffix("binary") {
@@ -69,13 +78,18 @@ package struct TableDefinition: Equatable, Sendable {
                 let bytes: [UInt8] = digits.matches(of: /../).compactMap { UInt8($0.0, radix: 16) }
                 text = [0x27] + bytes.flatMap { escapes[$0].map { Array($0.utf8) } ?? [$0] } + [0x27]
             }
-            items[index].replaceSubrange(value, with: [DDLToken(blanks: [0x20], bytes: text.filter { $0 < 0x80 && $0 != 0x3F }, depth: 0)])
+            items[index].replaceSubrange(
+                value,
+                with: [DDLToken(blanks: [0x20], bytes: text.filter { $0 < 0x80 && $0 != 0x3F }, depth: 0)]
+            )
         }
     }
 
     package static func defaultClause(of item: [DDLToken]) -> Range<Int>? {
-        guard item.first?.isName == true, let start = item.firstIndex(where: { $0.depth == 0 && $0.word == "default" }) else { return nil }
-        return start..<(item[start...].firstIndex { $0.depth == 0 && wordsAfterDefault.contains($0.word) } ?? item.count)
+        guard item.first?.isName == true, let start = item.firstIndex(where: { $0.depth == 0 && $0.word == "default" })
+        else { return nil }
+        return
+            start..<(item[start...].firstIndex { $0.depth == 0 && wordsAfterDefault.contains($0.word) } ?? item.count)
     }
 
     /// This only reads, so it needs no privilege but SELECT. MySQL does not reveal the members of an ENUM or a SET.
@@ -85,7 +99,11 @@ package struct TableDefinition: Equatable, Sendable {
         for value in inexactValues(of: table, withMembers: server.isMariaDB) {
             let text: String = try server.textValue(value.sql)
             let first: DDLToken = items[value.item][value.tokens.lowerBound]
-            let exact: DDLToken = DDLToken(blanks: first.blanks, bytes: Array((value.isHex ? "x'\(text)'" : text).utf8), depth: first.depth)
+            let exact: DDLToken = DDLToken(
+                blanks: first.blanks,
+                bytes: Array((value.isHex ? "x'\(text)'" : text).utf8),
+                depth: first.depth
+            )
             items[value.item].replaceSubrange(value.tokens, with: [exact])
         }
     }
@@ -101,7 +119,9 @@ package struct TableDefinition: Equatable, Sendable {
     }
 
     private func inexactValues(of table: String, withMembers: Bool) -> [InexactValue] {
-        func mayBeInexact(_ token: DDLToken) -> Bool { token.isString && token.bytes.contains { $0 == UInt8(ascii: "?") || $0 >= 0x80 } }
+        func mayBeInexact(_ token: DDLToken) -> Bool {
+            token.isString && token.bytes.contains { $0 == UInt8(ascii: "?") || $0 >= 0x80 }
+        }
         var values: [InexactValue] = []
         for (index, item) in items.enumerated() where item.count > 2 && item[0].isName {
             let column: String = Quoting.identifier(item[0].content)
@@ -109,16 +129,23 @@ package struct TableDefinition: Equatable, Sendable {
             let members: [Int] = item.indices.dropFirst(3).prefix { item[$0].depth > 0 }.filter { item[$0].isString }
             for (number, member) in members.enumerated() where mayBeInexact(item[member]) && withMembers {
                 let value: String = type == "set" ? "1 << \(number)" : "\(number + 1)"
-                let sql: String = "BEGIN NOT ATOMIC DECLARE v TYPE OF \(table).\(column) DEFAULT \(value); SELECT HEX(CONCAT(v)); END"
+                let sql: String =
+                    "BEGIN NOT ATOMIC DECLARE v TYPE OF \(table).\(column) DEFAULT \(value); SELECT HEX(CONCAT(v)); END"
                 values.append(InexactValue(item: index, tokens: member..<(member + 1), sql: sql))
             }
             guard let value = Self.defaultClause(of: item)?.dropFirst(), let first = item[value].first else { continue }
-            // A derived table keeps the default, and has it even without a row. The index hint fails if a view has replaced the table.
-            let source: String = "FROM (SELECT 1) one LEFT JOIN (SELECT \(column) c FROM \(table) USE INDEX () LIMIT 0) t ON TRUE"
+            // A derived table keeps the default, and has it even without a row. The index hint fails if a view has
+            // replaced the table.
+            let source: String =
+                "FROM (SELECT 1) one LEFT JOIN (SELECT \(column) c FROM \(table) USE INDEX () LIMIT 0) t ON TRUE"
             let isLiteral: Bool = value.count == 1 && (first.isString || first.word.hasPrefix("0x"))
             if type == "float", Double(item[value].map(\.content).joined()) != nil {
-                values.append(InexactValue(item: index, tokens: value, sql: "SELECT DEFAULT(c) + 0e0 \(source)", isHex: false))
-            } else if isLiteral, Self.typesWithLiteralDefault.contains(type), mayBeInexact(first) || !first.isString || type.hasSuffix("binary") {
+                values.append(
+                    InexactValue(item: index, tokens: value, sql: "SELECT DEFAULT(c) + 0e0 \(source)", isHex: false)
+                )
+            } else if isLiteral, Self.typesWithLiteralDefault.contains(type),
+                mayBeInexact(first) || !first.isString || type.hasSuffix("binary")
+            {
                 values.append(InexactValue(item: index, tokens: value, sql: "SELECT HEX(CONCAT(DEFAULT(c))) \(source)"))
             }
         }

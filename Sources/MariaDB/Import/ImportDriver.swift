@@ -39,7 +39,9 @@ final class ImportDriver {
     /// A new request ends the pause.
     private func pause(upToMs milliseconds: Int) {
         let action: ImportAction? = progress.current.requestedAction
-        for _ in 0..<milliseconds / Self.idleMs where progress.current.requestedAction == action { SystemThread.pause(milliseconds: Self.idleMs) }
+        for _ in 0..<milliseconds / Self.idleMs where progress.current.requestedAction == action {
+            SystemThread.pause(milliseconds: Self.idleMs)
+        }
     }
 
     private func perform(_ step: ImportMachine.Step) throws(OperationFailure) {
@@ -78,7 +80,9 @@ final class ImportDriver {
 
     private func currentRecord() throws(OperationFailure) -> ImportRecord {
         if let record { return record }
-        let loaded: ImportRecord = try ImportRecord(cluster) { [progress] state in progress.send { $0.recordChanged(state) } }
+        let loaded: ImportRecord = try ImportRecord(cluster) { [progress] state in
+            progress.send { $0.recordChanged(state) }
+        }
         record = loaded
         return loaded
     }
@@ -90,7 +94,8 @@ final class ImportDriver {
 
     private func dropOwnAccount(_ record: ImportRecord) throws(OperationFailure) {
         let user = TargetCluster.accountsUser
-        guard try record.connection.textValue("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0" else { return }
+        guard try record.connection.textValue("SELECT COUNT(*) FROM mysql.global_priv WHERE User = '\(user)'") != "0"
+        else { return }
         try record.connection.run("DROP USER IF EXISTS \(user)@localhost")
     }
 
@@ -121,7 +126,8 @@ final class ImportDriver {
         let isReverse = !record[.reverse].isEmpty
         if progress.current.requestedAction == nil { pause(upToMs: 250) }
         do throws(OperationFailure) {
-            let source = if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
+            let source =
+                if let watchedSource { watchedSource } else { try record.source(cluster).connect(timeoutSeconds: 10) }
             watchedSource = source
             let known = Set(record[.sourceState].split(separator: ","))
             let new = try Cutover.binlogState(of: source).split(separator: ",").filter { !known.contains($0) }
@@ -130,7 +136,9 @@ final class ImportDriver {
                 $0.split(separator: "-").prefix(2)
             }
             let logsCluster = isReverse ? try source.textValue("SELECT @@GLOBAL.log_slave_updates") == "1" : false
-            if record[.sourceWrites].isEmpty, new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) }) {
+            if record[.sourceWrites].isEmpty,
+                new.contains(where: { !logsCluster || !own.contains($0.split(separator: "-").prefix(2)) })
+            {
                 try examineNewTransactions(of: source, record)
             }
             if isReverse, let problem = try ReverseReplication.problem(of: source) {
@@ -143,12 +151,16 @@ final class ImportDriver {
         }
         guard !record[.sourceWrites].isEmpty else { return }
         throw OperationFailure(
-            "a privileged client has written to the source after the cutover, and the cluster lacks those writes; stop it, find them with "
-                + "mariadb-binlog after \(record[.position]), then run ddbnode import finish")
+            """
+            a privileged client has written to the source after the cutover, and the cluster lacks those writes; stop \
+            it, find them with mariadb-binlog after \(record[.position]), then run ddbnode import finish
+            """
+        )
     }
 
     /// A managed service continues to write to its own tables. Whatever cannot be read counts as a client's write.
-    private func examineNewTransactions(of source: BlockingConnection, _ record: ImportRecord) throws(OperationFailure) {
+    private func examineNewTransactions(of source: BlockingConnection, _ record: ImportRecord) throws(OperationFailure)
+    {
         if record[.reverse].isEmpty, let start = SourcePosition(record[.position]) {
             let state: String = try Cutover.binlogState(of: source)
             let end: SourcePosition = try SourcePosition(endOf: source)
@@ -164,16 +176,25 @@ final class ImportDriver {
     // MARK: Requests
 
     private func perform(_ request: ImportRequest, _ record: ImportRecord) throws(OperationFailure) {
-        if !record[.error].isEmpty || !record[.differences].isEmpty { try record.commit([.error: "", .differences: ""]) }
+        if !record[.error].isEmpty || !record[.differences].isEmpty {
+            try record.commit([.error: "", .differences: ""])
+        }
         switch request {
         case .start(let source): try start(source, record)
         case .verify(let id, let accepted):
-            let comparison: Comparison = try Comparison(cluster, record, progress, followerIfFollowing(record), accepted: accepted)
+            let comparison: Comparison = try Comparison(
+                cluster,
+                record,
+                progress,
+                followerIfFollowing(record),
+                accepted: accepted
+            )
             try comparison.run(isFinal: true)
             try comparison.store(as: id)
         case .recopy(let name): try markStale(name, record)
         case .cutover(let options):
-            try Cutover(cluster: cluster, record: record, progress: progress, follower: followerIfFollowing(record)).run(options)
+            try Cutover(cluster: cluster, record: record, progress: progress, follower: followerIfFollowing(record))
+                .run(options)
             follower = nil
         case .abort: try beginAbort(record)
         case .revert: try revert(record)
@@ -193,18 +214,23 @@ final class ImportDriver {
         guard !record.phase.isActive else { return try record.commit(credentials) }
         let named: String = ImportRecord.encode(progress.named.withLock(\.self))
         let existing = ImportRecord.encode(try ImportedObjects.existing(on: record.connection))
-        try record.begin(credentials.merging([.phase: ImportPhase.copying.rawValue, .existing: existing, .named: named]) { $1 })
+        try record.begin(
+            credentials.merging([.phase: ImportPhase.copying.rawValue, .existing: existing, .named: named]) { $1 }
+        )
     }
 
     private func markStale(_ name: QualifiedName, _ record: ImportRecord) throws(OperationFailure) {
         follower = nil
         let source: BlockingConnection = try record.source(cluster).connect()
         let keepsCase: Bool = try source.textValue("SELECT @@lower_case_table_names") == "0"
-        let stored: QualifiedName = keepsCase ? name : QualifiedName(database: name.database.lowercased(), table: name.table.lowercased())
+        let stored: QualifiedName =
+            keepsCase ? name : QualifiedName(database: name.database.lowercased(), table: name.table.lowercased())
         let known: [QualifiedName] =
             try (Definition.list(on: source) + Definition.list(on: record.connection)).map(\.qualifiedName)
             + Table.timeZoneTables(on: source).map(\.qualifiedName)
-        guard known.contains(stored) else { throw OperationFailure("neither side has an imported object \(name.quoted)") }
+        guard known.contains(stored) else {
+            throw OperationFailure("neither side has an imported object \(name.quoted)")
+        }
         try StaleObjects(cluster, record).add([stored])
     }
 
@@ -212,7 +238,11 @@ final class ImportDriver {
     private func beginAbort(_ record: ImportRecord) throws(OperationFailure) {
         do throws(OperationFailure) { try Cutover.restoreSource(cluster, record) } catch {
             throw OperationFailure(
-                "nothing was dropped, because the source must be restored first (\(error)); if it is lost, run ddbnode import finish --force")
+                """
+                nothing was dropped, because the source must be restored first (\(error)); if it is lost, run ddbnode \
+                import finish --force
+                """
+            )
         }
         try record.commit([.phase: ImportPhase.aborting.rawValue, .restore: ""])
     }
@@ -224,7 +254,9 @@ final class ImportDriver {
 
     private func revert(_ record: ImportRecord) throws(OperationFailure) {
         let source = try record.source(cluster).connect()
-        if let problem = try ReverseReplication.problem(of: source) { throw OperationFailure("the source does not follow the cluster: \(problem)") }
+        if let problem = try ReverseReplication.problem(of: source) {
+            throw OperationFailure("the source does not follow the cluster: \(problem)")
+        }
         let scheduler = try record.connection.textValue("SELECT @@GLOBAL.event_scheduler") == "ON" ? "ON" : ""
         try record.commit([.phase: ImportPhase.reverting.rawValue, .scheduler: scheduler])
         try setScheduler(scheduler.isEmpty ? "" : "OFF", record)
@@ -237,11 +269,21 @@ final class ImportDriver {
         }
         // The source may have been read-only before the cutover too.
         let restore = record.list(.restore) + ["SET GLOBAL read_only=OFF"]
-        notes.append("Remove the options from the source's my.cnf that you added after the cutover, above all read_only.")
+        notes.append(
+            "Remove the options from the source's my.cnf that you added after the cutover, above all read_only."
+        )
         do throws(OperationFailure) { try Cutover.copyEventStatuses(from: record.connection, to: source) } catch {
-            notes.append("The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS.")
+            notes.append(
+                """
+                The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW \
+                EVENTS.
+                """
+            )
         }
-        try record.commit([.phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore), .notes: ImportRecord.encode(notes)])
+        try record.commit([
+            .phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore),
+            .notes: ImportRecord.encode(notes),
+        ])
         try restoreSource(record)
     }
 
@@ -249,13 +291,21 @@ final class ImportDriver {
     private func finish(_ record: ImportRecord) throws(OperationFailure) {
         let mayFollow = record.list(.restore).contains("STOP SLAVE")
         if mayFollow, (try? record.source(cluster).connect().run("STOP SLAVE", "RESET SLAVE ALL")) == nil {
-            try record.commit([.error: "the old server could not be disconnected; run STOP SLAVE; RESET SLAVE ALL on it"])
+            try record.commit([
+                .error: "the old server could not be disconnected; run STOP SLAVE; RESET SLAVE ALL on it"
+            ])
         }
         try record.connection.run(ReverseReplication.dropAccountSQL)
         try dropOwnAccount(record)
         let missing: [String] = record.rows(.staleTables).map { $0.map(Quoting.identifier).joined(separator: ".") }
         if !missing.isEmpty {
-            try record.commit([.error: "these tables were being copied again, and are missing or incomplete: \(missing.joined(separator: ", "))"])
+            try record.commit([
+                .error:
+                    """
+                these tables were being copied again, and are missing or incomplete: \
+                \(missing.joined(separator: ", "))
+                """
+            ])
         }
         try record.commit([.phase: ImportPhase.finished.rawValue, .password: "", .restore: ""])
     }

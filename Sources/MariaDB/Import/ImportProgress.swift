@@ -20,7 +20,9 @@ final class ImportProgress: Sendable {
         machine.withLock { machine in
             let before: (phase: ImportPhase?, problem: String?) = (machine.phase, machine.problem)
             let result: Result = event(&machine)
-            if let phase = machine.phase, phase != before.phase || machine.problem != before.problem { changed(phase, machine.problem) }
+            if let phase = machine.phase, phase != before.phase || machine.problem != before.problem {
+                changed(phase, machine.problem)
+            }
             return result
         }
     }
@@ -28,7 +30,11 @@ final class ImportProgress: Sendable {
     func describe(_ activity: String) { send { $0.activityBegan(activity) } }
 
     /// Long steps call this regularly.
-    func checkInterruption() throws(OperationFailure) { if current.requestedAction == .abort { throw .transient("the import is being aborted") } }
+    func checkInterruption() throws(OperationFailure) {
+        if current.requestedAction == .abort { throw .transient("the import is being aborted") }
+    }
 }
 
-extension OperationFailure { var problem: ImportReport.Problem { ImportReport.Problem(description, isTransient: isTransient) } }
+extension OperationFailure {
+    var problem: ImportReport.Problem { ImportReport.Problem(description, isTransient: isTransient) }
+}

@@ -43,7 +43,9 @@ final class ImportRecord {
         connection = try cluster.connect(.main)
         self.onChange = onChange
         try cluster.awaitEarlierWorker(on: connection)
-        for row in try connection.textRowsIfPresent("SELECT name, value FROM ddbnode.import") { values[row[0]] = row[1] }
+        for row in try connection.textRowsIfPresent("SELECT name, value FROM ddbnode.import") {
+            values[row[0]] = row[1]
+        }
         onChange(state)
     }
 
@@ -78,12 +80,21 @@ final class ImportRecord {
     func notes(adding new: [String], dropping isOutdated: (String) -> Bool = { _ in false }) -> String {
         var seen: Set<String> = []
         let all = (list(.notes).filter { !isOutdated($0) } + new).filter { seen.insert($0).inserted }
-        return Self.encode(all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all)
+        return Self.encode(
+            all.count > Self.notesMax ? all.prefix(Self.notesMax) + ["Further notes were omitted."] : all
+        )
     }
 
     func source(_ cluster: TargetCluster) throws(OperationFailure) -> ImportSource {
-        guard let address = NodeAddress(self[.address]), let password = ImportSource.password(sealed: self[.password], key: cluster.key) else {
-            throw OperationFailure("the source's password was stored under another cluster secret; run ddbnode import start again to renew it")
+        guard let address = NodeAddress(self[.address]),
+            let password = ImportSource.password(sealed: self[.password], key: cluster.key)
+        else {
+            throw OperationFailure(
+                """
+                the source's password was stored under another cluster secret; run ddbnode import start again to renew \
+                it
+                """
+            )
         }
         var source: ImportSource = ImportSource(address: address, user: self[.user], password: password)
         source.trustedCAs = self[.trustedCAs]
@@ -96,14 +107,18 @@ final class ImportRecord {
             """
             CREATE TABLE IF NOT EXISTS ddbnode.import (name VARCHAR(32) CHARACTER SET ascii NOT NULL PRIMARY KEY, \
             value MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL) ENGINE=InnoDB
-            """)
+            """
+        )
         try commit(Dictionary(uniqueKeysWithValues: Key.allCases.map { ($0, initial[$0] ?? "") }))
     }
 
     /// Stores the changes, and commits them together with the connection's open transaction, if there is one.
     func commit(_ changes: [Key: String]) throws(OperationFailure) {
         let rows = changes.map { "('\($0.rawValue)', \(Quoting.stringLiteral($1)))" }.joined(separator: ", ")
-        try connection.run("INSERT INTO ddbnode.import VALUES \(rows) ON DUPLICATE KEY UPDATE value = VALUES(value)", "COMMIT")
+        try connection.run(
+            "INSERT INTO ddbnode.import VALUES \(rows) ON DUPLICATE KEY UPDATE value = VALUES(value)",
+            "COMMIT"
+        )
         for (key, value) in changes { values[key.rawValue] = value }
         onChange(state)
     }

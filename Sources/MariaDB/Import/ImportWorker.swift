@@ -22,7 +22,9 @@ package struct ImportWorker: Sendable {
     private let progress: ImportProgress
 
     package static func run() -> Never {
-        guard let settings = readLine().flatMap({ JSON.decode($0.utf8, as: ImportWorkerSettings.self) }) else { _exit(2) }
+        guard let settings = readLine().flatMap({ JSON.decode($0.utf8, as: ImportWorkerSettings.self) }) else {
+            _exit(2)
+        }
         let progress: ImportProgress = ImportProgress { write(.changed($0, problem: $1)) }
         let worker: ImportWorker = ImportWorker(cluster: TargetCluster(settings: settings), progress: progress)
         guard SystemThread.spawn({ ImportDriver(worker.cluster, progress).run() }) == nil else { _exit(1) }
@@ -33,7 +35,9 @@ package struct ImportWorker: Sendable {
             guard let received = JSON.decode(line.utf8, as: ImportWorkerRequest.self) else { continue }
             (received.request == .status ? queries : changes).async {
                 let answer: ImportAnswer
-                do throws(OperationFailure) { answer = try worker.answer(received.request) } catch { answer = .refused(error.description) }
+                do throws(OperationFailure) { answer = try worker.answer(received.request) } catch {
+                    answer = .refused(error.description)
+                }
                 write(.answered(number: received.number, answer: answer))
             }
         }
@@ -54,10 +58,16 @@ package struct ImportWorker: Sendable {
             case .allow(let accounts, let addresses, let isImporting):
                 let hosts: [String] = addresses.compactMap(GatewayAccounts.host)
                 guard hosts.count == addresses.count else {
-                    return .refused("nothing was changed, because a gateway's address must be the IPv4 or IPv6 address of another machine")
+                    return .refused(
+                        """
+                        nothing was changed, because a gateway's address must be the IPv4 or IPv6 address of another \
+                        machine
+                        """
+                    )
                 }
                 return .findings(
-                    try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting).allow(accounts, from: hosts)
+                    try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting)
+                        .allow(accounts, from: hosts)
                 )
             case .checkAndStart(let source):
                 let findings: Findings = try check(source)

@@ -127,15 +127,25 @@ package struct ImportMachine: Sendable {
     // MARK: Requests
 
     package mutating func requestArrived(_ request: ImportRequest) -> Admission {
-        guard let record else { return .wait(milliseconds: 5000, reason: problem ?? "the import waits for an earlier statement to end; try again") }
+        guard let record else {
+            return .wait(
+                milliseconds: 5000,
+                reason: problem ?? "the import waits for an earlier statement to end; try again"
+            )
+        }
         let allowed: [ImportPhase]
         switch request {
         case .status: return .report
         case .check(let source): return .check(source)
         case .start(let source): return admitStart(source, record)
         case .allow(let accounts, let addresses):
-            guard [.none, .following, .copied, .cutOver, .finished, .aborted].contains(record.phase), requestedAction == nil else {
-                return .wait(milliseconds: 5000, reason: "nothing was changed, because the import is \(record.phase.rawValue) and busy; try again")
+            guard [.none, .following, .copied, .cutOver, .finished, .aborted].contains(record.phase),
+                requestedAction == nil
+            else {
+                return .wait(
+                    milliseconds: 5000,
+                    reason: "nothing was changed, because the import is \(record.phase.rawValue) and busy; try again"
+                )
             }
             return .allow(accounts: accounts, addresses: addresses, isImporting: record.phase.refusesWrites)
         case .verify, .recopy, .cutover: allowed = [.following, .copied]
@@ -145,9 +155,13 @@ package struct ImportMachine: Sendable {
         }
         let impossible: String = "\(request.action.rawValue) is not possible, because "
         guard allowed.contains(record.phase) else {
-            return .refuse(impossible + (record.phase.isActive ? "the import is \(record.phase.rawValue)" : "no import runs"))
+            return .refuse(
+                impossible + (record.phase.isActive ? "the import is \(record.phase.rawValue)" : "no import runs")
+            )
         }
-        if request == .revert, !record.isReverse { return .refuse(impossible + "the cutover was made without --reverse") }
+        if request == .revert, !record.isReverse {
+            return .refuse(impossible + "the cutover was made without --reverse")
+        }
         if request.action == .cutover || request.action == .verify, let problem {
             return .refuse("the import does not follow the source now: \(problem)")
         }
@@ -186,7 +200,8 @@ package struct ImportMachine: Sendable {
         switch requestState {
         case .failed(_, let reason): return .recordFailure(reason)
         // The source is restored before anything is compared or copied again.
-        case .pending(let request) where record.phase != .cuttingOver || ![.verify, .recopy, .cutover].contains(request.action):
+        case .pending(let request)
+        where record.phase != .cuttingOver || ![.verify, .recopy, .cutover].contains(request.action):
             return .perform(request)
         case .pending, .none: break
         }
@@ -228,7 +243,9 @@ package struct ImportMachine: Sendable {
             if request.action == .start { failedCopyCount = 0 }
             // An abort that arrived meanwhile remains to be done, unless the cutover has made it impossible.
             if requestedAction == request.action || phase == .cutOver { requestState = .none }
-        case .idle, .copy, .completeCopy, .follow, .undoCutover, .watchSource, .undoRevert, .restoreSource, .dropImported: break
+        case .idle, .copy, .completeCopy, .follow, .undoCutover, .watchSource, .undoRevert, .restoreSource,
+            .dropImported:
+            break
         }
         backoff.reset()
         progress.problem = nil
@@ -251,7 +268,9 @@ package struct ImportMachine: Sendable {
 
     package mutating func copyFailed(_ problem: ImportReport.Problem) -> CopyVerdict {
         if !problem.isTransient { failedCopyCount += 1 }
-        guard failedCopyCount >= Self.copyAttemptsMax else { return .repeatCopy("\(problem.message); the copy starts again") }
+        guard failedCopyCount >= Self.copyAttemptsMax else {
+            return .repeatCopy("\(problem.message); the copy starts again")
+        }
         let advice: String = "remove the cause, and run ddbnode import start again"
         return .abort("the copy was given up, and the source is unchanged: \(problem.message); \(advice)")
     }
@@ -264,7 +283,9 @@ package struct ImportMachine: Sendable {
 
     package mutating func copyAdvanced(toBytes bytes: Int, elapsedSeconds: Double) {
         progress.copiedBytes = bytes
-        progress.secondsLeft = Int(elapsedSeconds * Double((progress.totalBytes ?? bytes) - bytes) / Double(max(1, bytes)))
+        progress.secondsLeft = Int(
+            elapsedSeconds * Double((progress.totalBytes ?? bytes) - bytes) / Double(max(1, bytes))
+        )
         progress.problem = nil
     }
 }

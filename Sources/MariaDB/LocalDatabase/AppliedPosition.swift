@@ -2,7 +2,8 @@ package import ClusterModel
 package import EventLoop
 import Synchronization
 
-/// The last known position that this node's database has applied, and the waiters for later positions. All loops share it.
+/// The last known position that this node's database has applied, and the waiters for later positions. All loops share
+/// it.
 package final class AppliedPosition: Sendable {
     package final class WaitHandle {
         fileprivate let waiterID: UInt64
@@ -57,20 +58,22 @@ package final class AppliedPosition: Sendable {
 
     package init() {}
 
-    /// A number that grows while a voter receives log that it has not had before. A commit that waits for a quorum then has no timeout.
+    /// A number that grows while a voter receives log that it has not had before. A commit that waits for a quorum then
+    /// has no timeout.
     package var quorumProgress: Int { shippingCount.load(ordering: .relaxed) }
     package func recordQuorumProgress() { shippingCount.wrappingAdd(1, ordering: .relaxed) }
 
     package var value: Position { state.withLock(\.value) }
 
-    /// The last position that a quorum has stored. Later commits are in the binlog but not yet complete. Nil if commits wait for no other node.
+    /// The last position that a quorum has stored. Later commits are in the binlog but not yet complete. Nil if commits
+    /// wait for no other node.
     package var quorumLimit: Position? {
         get { state.withLock(\.quorumLimit) }
         set { state.withLock { $0.quorumLimit = newValue } }
     }
 
-    /// The last commit that the database may show. `value` can be behind it, because a commit is visible before the node learns that it ended.
-    /// Without a `quorumLimit` the node knows no such bound, and this is `value`.
+    /// The last commit that the database may show. `value` can be behind it, because a commit is visible before the
+    /// node learns that it ended. Without a `quorumLimit` the node knows no such bound, and this is `value`.
     package var releasedPosition: Position { state.withLock { max($0.value, $0.quorumLimit ?? .start) } }
 
     /// Sets `quorumLimit` to the current position, and returns that position.
@@ -88,19 +91,24 @@ package final class AppliedPosition: Sendable {
     package var lastClientCommit: Position? { state.withLock(\.lastClientCommit) }
 
     /// Records that the node has committed a write on a client's behalf.
-    package func recordCommitForClient() { state.withLock { $0.lastClientCommit = max($0.value, $0.quorumLimit ?? .start) } }
+    package func recordCommitForClient() {
+        state.withLock { $0.lastClientCommit = max($0.value, $0.quorumLimit ?? .start) }
+    }
 
     package var hasWaiters: Bool { state.withLock { !$0.waiters.isEmpty } }
 
-    /// Sets the callback that requests faster polling. It is called, on any thread, when a wait for an unapplied position begins.
+    /// Sets the callback that requests faster polling. It is called, on any thread, when a wait for an unapplied
+    /// position begins.
     package func setWaitObserver(_ body: @escaping @Sendable () -> Void) { state.withLock { $0.onWaitBegan = body } }
 
-    /// Records a transaction of the binlog that a poll must not count as applied before `recordSnapshot` has confirmed it.
+    /// Records a transaction of the binlog that a poll must not count as applied before `recordSnapshot` has confirmed
+    /// it.
     package func recordPendingCommit(_ position: Position, after previous: Position, endingAt end: BinlogCoordinates) {
         state.withLock { if $0.value < position { $0.pendingCommits.add(position, after: previous, endingAt: end) } }
     }
 
-    /// Whether the next poll needs `recordSnapshot`. Under load it rarely does, because a client's commit confirms all earlier ones.
+    /// Whether the next poll needs `recordSnapshot`. Under load it rarely does, because a client's commit confirms all
+    /// earlier ones.
     package var needsSnapshot: Bool {
         state.withLock { state in
             guard state.quorumLimit != nil, let limit = state.pendingCommits.visibleLimit else { return false }
@@ -108,9 +116,15 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// Records the database's snapshot coordinates. `noCommitWaits` says that, after those were read, no commit waited for its release.
+    /// Records the database's snapshot coordinates. `noCommitWaits` says that, after those were read, no commit waited
+    /// for its release.
     package func recordSnapshot(at coordinates: BinlogCoordinates, noCommitWaits: Bool) {
-        state.withLock { $0.pendingCommits.remove(inSnapshotAt: coordinates, notWaiting: noCommitWaits ? $0.releasedAtLastPoll : .start) }
+        state.withLock {
+            $0.pendingCommits.remove(
+                inSnapshotAt: coordinates,
+                notWaiting: noCommitWaits ? $0.releasedAtLastPoll : .start
+            )
+        }
     }
 
     /// Records a polled position of the database. The value never decreases.
@@ -139,7 +153,8 @@ package final class AppliedPosition: Sendable {
     }
 
     /// Records a commit that the database acknowledged to a client.
-    /// - Parameter term: the `generation` in which the write was sent. The commit is ignored if the generation has changed since.
+    /// - Parameter term: the `generation` in which the write was sent. The commit is ignored if the generation has
+    ///   changed since.
     package func recordCommit(_ position: Position, term: Int, nowMs: Int) {
         let reached = state.withLock { state -> [Waiter] in
             guard state.generation == term else { return [] }
@@ -162,9 +177,11 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// Calls `done` once on `loop`, with true when `position` is applied or false on timeout. The call is synchronous only if the position
-    /// is already applied.
-    package func wait(for position: Position, milliseconds: Int, on loop: EventLoop, done: @escaping (Bool) -> Void) -> WaitHandle? {
+    /// Calls `done` once on `loop`, with true when `position` is applied or false on timeout. The call is synchronous
+    /// only if the position is already applied.
+    package func wait(for position: Position, milliseconds: Int, on loop: EventLoop, done: @escaping (Bool) -> Void)
+        -> WaitHandle?
+    {
         if position <= value {
             done(true)
             return nil

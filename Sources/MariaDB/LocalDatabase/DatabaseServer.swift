@@ -41,11 +41,13 @@ import TLS
     private static let externalRetryMs = 1000
     private static let slowConnectWarningMs = 1500
     private static let slowStartLogIntervalMs = 5000
-    /// The connections reserved on a private server: up to 256 binlog readers for other nodes, the node's own connections, and those still closing.
+    /// The connections reserved on a private server: up to 256 binlog readers for other nodes, the node's own
+    /// connections, and those still closing.
     private static let reservedConnections = 384
     /// Each client loop has one connection for lookups and one for killing statements.
     private static let reservedConnectionsPerLoop = 2
-    /// The largest `wait_timeout` that the server accepts, in seconds. The node itself decides when to close idle connections.
+    /// The largest `wait_timeout` that the server accepts, in seconds. The node itself decides when to close idle
+    /// connections.
     package nonisolated static let waitTimeoutS = 31_536_000
 
     /// Work on the server's files that must run while the server is stopped.
@@ -99,7 +101,10 @@ import TLS
     let identity: ServerIdentity = ServerIdentity()
 
     package init(
-        _ loop: EventLoop, _ settings: NodeSettings, directory: String, log: NodeLog,
+        _ loop: EventLoop,
+        _ settings: NodeSettings,
+        directory: String,
+        log: NodeLog,
         event: @escaping @LoopActor (Event) -> Void
     ) throws(Digests.RandomSourceError) {
         self.loop = loop
@@ -111,9 +116,15 @@ import TLS
         switch settings.database.mode {
         case .private:
             // The prefix satisfies password validation plugins, which an adopted database may have installed.
-            administratorAccount = DatabaseAccount(user: "ddbnode_admin", password: "DDb-0_" + (try Digests.randomHex(16)))
+            administratorAccount = DatabaseAccount(
+                user: "ddbnode_admin",
+                password: "DDb-0_" + (try Digests.randomHex(16))
+            )
             clientAccount = DatabaseAccount(user: "ddbnode_client", password: "DDb-0_" + (try Digests.randomHex(16)))
-            grantingAccount = DatabaseAccount(user: "ddbnode_accounts", password: "DDb-0_" + (try Digests.randomHex(16)))
+            grantingAccount = DatabaseAccount(
+                user: "ddbnode_accounts",
+                password: "DDb-0_" + (try Digests.randomHex(16))
+            )
         case .external:
             let password = settings.database.password.map { String(decoding: $0.bytes, as: UTF8.self) } ?? ""
             administratorAccount = DatabaseAccount(user: settings.database.user ?? "", password: password)
@@ -139,9 +150,12 @@ import TLS
         // This option comes after the operator's options, so that it overrides them.
         options.operatorSettings.append(ServerSetting(name: "init-slave", value: SessionVariables.applierSetupSQL))
         // The setup statement turns logging on in a single applier thread. Parallel workers do not run it.
-        options.operatorSettings.append(ServerSetting(name: "log-slave-updates", value: settings.database.appliesInParallel ? "1" : "0"))
+        options.operatorSettings.append(
+            ServerSetting(name: "log-slave-updates", value: settings.database.appliesInParallel ? "1" : "0")
+        )
         let loops = settings.clientLoopCount(cores: MachineResources().coreCount(schedulable: Int(ddb_core_count())))
-        options.connectionsMax = settings.pool.connectionsMax + Self.reservedConnections + Self.reservedConnectionsPerLoop * loops
+        options.connectionsMax =
+            settings.pool.connectionsMax + Self.reservedConnections + Self.reservedConnectionsPerLoop * loops
         connectionsMax = options.connectionsMax
         options.accounts = accounts(files: settings.session.allowsFileAccess)
         options.tlsCredentials = tls.map {
@@ -156,16 +170,26 @@ import TLS
         }
     }
 
-    /// Returns the statements that restore the node's accounts to their state at the server's start. See `AccountScript`.
-    func accountStatements(replacing: Bool) -> [String] { (try? AccountScript.statements(for: createdAccounts, replacing: replacing)) ?? [] }
+    /// Returns the statements that restore the node's accounts to their state at the server's start. See
+    /// `AccountScript`.
+    func accountStatements(replacing: Bool) -> [String] {
+        (try? AccountScript.statements(for: createdAccounts, replacing: replacing)) ?? []
+    }
 
     private func accounts(files: Bool) -> [ServerAccount] {
-        NodeAccounts.all(administrator: administratorAccount, client: clientAccount, granting: grantingAccount, files: files)
+        NodeAccounts.all(
+            administrator: administratorAccount,
+            client: clientAccount,
+            granting: grantingAccount,
+            files: files
+        )
     }
 
     package func start(_ how: StartParameters) {
         startParameters = how
-        if let suspended = suspendedEndpoint.take() { return resume(at: suspended, rollsBack: how.rollsBackWaitingCommits) }
+        if let suspended = suspendedEndpoint.take() {
+            return resume(at: suspended, rollsBack: how.rollsBackWaitingCommits)
+        }
         switch settings.mode {
         case .private: if server == nil, pendingReplacement == nil { startServer() }
         case .external: if livenessConnection == nil { connectExternal() }
@@ -180,8 +204,8 @@ import TLS
         server?.start()
     }
 
-    /// Stops the private server until the next `start`, and then reports `halted`. `killing` stops it immediately, so that no commit that
-    /// waits for a quorum can complete.
+    /// Stops the private server until the next `start`, and then reports `halted`. `killing` stops it immediately, so
+    /// that no commit that waits for a quorum can complete.
     package func halt(killing: Bool) {
         startParameters = nil
         guard let server else { return onEvent(.halted) }
@@ -189,7 +213,8 @@ import TLS
         server.stop(killing: killing)
     }
 
-    /// Like `halt`, but the server keeps running, and the next `start` reports it as up. It must have a slave's settings and no sessions.
+    /// Like `halt`, but the server keeps running, and the next `start` reports it as up. It must have a slave's
+    /// settings and no sessions.
     package func suspend() {
         (startParameters, replacesServerAtExit) = (nil, true)
         server?.disableRestart()
@@ -200,7 +225,9 @@ import TLS
     private func resume(at suspended: DatabaseEndpoint, rollsBack: Bool) {
         guard !rollsBack else { return server?.stop(killing: true) ?? () }
         (endpoint, hasResumed, startedAfterCrash) = (suspended, true, false)
-        loop.after(milliseconds: 0) { [self] in if endpoint != nil, hasResumed, !isStopped { onEvent(.up(version: version)) } }
+        loop.after(milliseconds: 0) { [self] in
+            if endpoint != nil, hasResumed, !isStopped { onEvent(.up(version: version)) }
+        }
     }
 
     /// Disables the automatic restart of the running server. See `PrivateServer.disableRestart()`.
@@ -209,13 +236,17 @@ import TLS
         server?.disableRestart()
     }
 
-    /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the node's address.
+    /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the
+    /// node's address.
     package private(set) lazy var acceptsProxyHeaders = settings.mode == .private
 
-    /// - Parameter networks: an external server's `proxy_protocol_networks`, in which `localhost` means its Unix socket.
+    /// - Parameter networks: an external server's `proxy_protocol_networks`, in which `localhost` means its Unix
+    ///   socket.
     package func setProxyNetworks(_ networks: String) {
         let listed = networks.split { $0 == "," || $0 == " " }
-        let names: Set<Substring> = settings.socketPath != nil ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
+        let names: Set<Substring> =
+            settings.socketPath != nil
+            ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
         acceptsProxyHeaders = listed.contains(where: names.contains)
     }
 
@@ -229,16 +260,22 @@ import TLS
 
     /// The node's own statements must not depend on the session defaults that an operator chose for applications.
     package nonisolated static let administratorSetupSQL = """
-        SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION sql_mode='', max_statement_time=0, autocommit=1, wait_timeout=\(waitTimeoutS), \
-        completion_type=NO_CHAIN, sql_select_limit=\(UInt64.max), max_join_size=\(UInt64.max), sql_big_selects=1, sql_safe_updates=0, \
-        group_concat_max_len=\(1 << 28), max_session_mem_used=\(Int64.max), idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, \
-        idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF, system_versioning_asof=DEFAULT, sql_if_exists=0
+        SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION sql_mode='', max_statement_time=0, autocommit=1, \
+        wait_timeout=\(waitTimeoutS), completion_type=NO_CHAIN, sql_select_limit=\(UInt64.max), \
+        max_join_size=\(UInt64.max), sql_big_selects=1, sql_safe_updates=0, group_concat_max_len=\(1 << 28), \
+        max_session_mem_used=\(Int64.max), idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, \
+        idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF, \
+        system_versioning_asof=DEFAULT, sql_if_exists=0
         """
 
     /// The target of the node's own connections.
     package var administratorTarget: DatabaseTarget? {
         endpoint.map {
-            var target = DatabaseTarget(endpoint: $0, account: administratorAccount, setup: [Self.administratorSetupSQL])
+            var target = DatabaseTarget(
+                endpoint: $0,
+                account: administratorAccount,
+                setup: [Self.administratorSetupSQL]
+            )
             target.serverIdentity = identity
             return target
         }
@@ -247,7 +284,12 @@ import TLS
     /// Returns the target of clients' connections. The `setup` statements initialize each session.
     package func clientTarget(setup: [String], multiStatements: Bool) -> DatabaseTarget? {
         endpoint.map {
-            var target = DatabaseTarget(endpoint: $0, account: clientAccount, setup: setup, multiStatements: multiStatements)
+            var target = DatabaseTarget(
+                endpoint: $0,
+                account: clientAccount,
+                setup: setup,
+                multiStatements: multiStatements
+            )
             target.acceptsProxyHeader = acceptsProxyHeaders
             target.tlsTransportFactory = tlsTransportFactory
             return target
@@ -255,7 +297,8 @@ import TLS
     }
 
     package var administratorLogin: DatabaseAccount { administratorAccount }
-    /// The account that runs a client's account management statement, such as GRANT, after the statement gate has classified it.
+    /// The account that runs a client's account management statement, such as GRANT, after the statement gate has
+    /// classified it.
     package var grantingLogin: DatabaseAccount { grantingAccount }
 
     // MARK: Private
@@ -268,7 +311,8 @@ import TLS
             startingPID = nil
             log.logAndAudit("upgrading the database's files", ["to": series?.description ?? "-"])
         case .creating: log.notice("creating the database")
-        case .orphanStopped(let pid): log.warning("a database left behind by an earlier run was stopped", ["pid": "\(pid)"])
+        case .orphanStopped(let pid):
+            log.warning("a database left behind by an earlier run was stopped", ["pid": "\(pid)"])
         case .starting(let pid):
             log.info("database starting", ["pid": "\(pid)"])
             logSlowStart(pid)
@@ -284,9 +328,10 @@ import TLS
             log.error(
                 "database died",
                 [
-                    "how": exit.explanation, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-", "failures": "\(exit.failuresInARow)",
-                    "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
-                ])
+                    "how": exit.explanation, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-",
+                    "failures": "\(exit.failuresInARow)", "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
+                ]
+            )
             crashCount += 1
             startedAfterCrash = true
             // The server's log lines are left out, because they may contain SQL.
@@ -319,9 +364,12 @@ import TLS
 
     // MARK: Replacing
 
-    /// Stops the private server, runs `work` on a queue where it may block, and starts the server again. `done` receives any error from
-    /// `work`.
-    package func replaceFiles(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
+    /// Stops the private server, runs `work` on a queue where it may block, and starts the server again. `done`
+    /// receives any error from `work`.
+    package func replaceFiles(
+        _ work: @escaping @Sendable () throws -> Void,
+        done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
+    ) {
         guard !isStopped, pendingReplacement == nil else { return }
         let new = FileReplacement(work: work, done: done)
         pendingReplacement = new
@@ -370,7 +418,8 @@ import TLS
                 this.livenessConnection = connection
                 this.endpoint = endpoint
                 this.series = ServerSeries(version: connection.serverVersion)
-                connection.onLostWhileIdle = { [weak this] in this?.handleExternalDisconnect("it closed the connection") }
+                connection.onLostWhileIdle = { [weak this] in this?.handleExternalDisconnect("it closed the connection")
+                }
                 this.onEvent(.up(version: connection.serverVersion))
             case .failure(let error) where error.number == 1045 || error.number == 1698 || error.number == 1130:
                 this.onEvent(.failed("the database at \(endpoint) refuses the node's account: \(error)"))

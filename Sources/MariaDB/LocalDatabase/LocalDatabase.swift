@@ -3,7 +3,8 @@ package import EventLoop
 package import MariaDBConnector
 package import NodeConfig
 
-/// This node's MariaDB server, and the node's own connections to it. All administration SQL is in this module, behind typed operations.
+/// This node's MariaDB server, and the node's own connections to it. All administration SQL is in this module, behind
+/// typed operations.
 @LoopActor package final class LocalDatabase {
     package typealias ResultHandler<Value> = @LoopActor (Result<Value, DatabaseError>) -> Void
 
@@ -14,9 +15,11 @@ package import NodeConfig
     package let control: ControlConnection
     /// The connection that polls the applied position. Clients wait for its results, so no slow statement may use it.
     package let positionConnection: ControlConnection
-    /// The connections for temporary indexes, which take long, and for ending readers, which must never wait behind another statement.
+    /// The connections for temporary indexes, which take long, and for ending readers, which must never wait behind
+    /// another statement.
     private let indexConnection: ControlConnection, readerConnection: ControlConnection
-    /// The connection for changes that every node makes for itself. No other connection ever switches `sql_log_bin` for its session.
+    /// The connection for changes that every node makes for itself. No other connection ever switches `sql_log_bin` for
+    /// its session.
     private let unloggedConnection: ControlConnection
     package let probe: DatabaseProbe
     package let appliedPosition = AppliedPosition()
@@ -44,7 +47,11 @@ package import NodeConfig
         unloggedConnection = ControlConnection(loop, isLogged: false)
         control.linkedConnections += [indexConnection, readerConnection, unloggedConnection]
         probe = DatabaseProbe(
-            loop, paths: [directory, directory + "/mariadb"], applied: appliedPosition, silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
+            loop,
+            paths: [directory, directory + "/mariadb"],
+            applied: appliedPosition,
+            silentAfterMs: settings.failover.activeDatabaseTimeoutMs
+        )
     }
 
     package var series: ServerSeries? { server?.series }
@@ -59,9 +66,16 @@ package import NodeConfig
     package var contents: ContentsAdmin { ContentsAdmin(control: control, unlogged: unloggedConnection) }
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
     package var shapes: ShapeAdmin { ShapeAdmin(connection: unloggedConnection) }
-    package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }
+    package var blockingReaders: BlockingReaderAdmin {
+        BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate)
+    }
     package var accounts: AccountAdmin {
-        AccountAdmin(control: control, unlogged: unloggedConnection, schema: schema.shared, procedure: connectionIDProcedure)
+        AccountAdmin(
+            control: control,
+            unlogged: unloggedConnection,
+            schema: schema.shared,
+            procedure: connectionIDProcedure
+        )
     }
     /// Nil unless the database is private.
     package var connectionIDProcedure: ConnectionIDProcedure? {
@@ -74,8 +88,9 @@ package import NodeConfig
         binlog.restart(state: state, flusher: indexConnection, loop: loop, done: done)
     }
 
-    /// Stops a replica's SQL thread, and writes a checkpoint if the server can. Both can take long. A physical copy would otherwise carry
-    /// all redo since the last checkpoint, and a second copy of each table that was created since.
+    /// Stops a replica's SQL thread, and writes a checkpoint if the server can. Both can take long. A physical copy
+    /// would otherwise carry all redo since the last checkpoint, and a second copy of each table that was created
+    /// since.
     package func quiesceReplica(_ done: @escaping ResultHandler<Void>) {
         indexConnection.runInOrder(["STOP SLAVE SQL_THREAD"]) { [indexConnection] result in
             guard case .success = result else { return done(result) }
@@ -86,7 +101,11 @@ package import NodeConfig
     // MARK: Reading
 
     package func readPositions(_ done: @escaping ResultHandler<DatabasePositions>) {
-        let sql = "SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_state AS state"
+        let sql =
+            """
+            SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_state AS \
+            state
+            """
         control.query(sql) { done($0.map(DatabasePositions.init)) }
     }
 
@@ -115,16 +134,26 @@ package import NodeConfig
     }
 
     package func inspect(_ required: RequiredSettings, _ done: @escaping ResultHandler<Inspection>) {
-        let refusals = "(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'CONNECTION_ERRORS_MAX_CONNECTIONS')"
+        let refusals =
+            """
+            (SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = \
+            'CONNECTION_ERRORS_MAX_CONNECTIONS')
+            """
         let state: String = "@@GLOBAL.gtid_binlog_state AS written, @@GLOBAL.innodb_force_recovery AS recovery"
-        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, \(state)") { result in
+        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, \(state)") {
+            result in
             done(
                 result.map { found in
                     Inspection(
-                        unmetSettings: required.unmetSettings(.correctedAtRuntime) { found[$0] }.map { ($0, found[$0.variable]) },
-                        refusedConnections: found["refusals"].flatMap { Int($0) } ?? 0, binlogState: found["written"] ?? "",
-                        isInRecoveryMode: found["recovery"] != "0")
-                })
+                        unmetSettings: required.unmetSettings(.correctedAtRuntime) { found[$0] }.map {
+                            ($0, found[$0.variable])
+                        },
+                        refusedConnections: found["refusals"].flatMap { Int($0) } ?? 0,
+                        binlogState: found["written"] ?? "",
+                        isInRecoveryMode: found["recovery"] != "0"
+                    )
+                }
+            )
         }
     }
 
@@ -142,25 +171,34 @@ package import NodeConfig
     }
 
     package func configureAsSlave(serverID: UInt32, done: @escaping ResultHandler<Void>) {
-        // Semi-sync was enabled only so that crash recovery would roll back waiting commits. Replication from the journal must not use it.
+        // Semi-sync was enabled only so that crash recovery would roll back waiting commits. Replication from the
+        // journal must not use it.
         let semiSync = isPrivate ? ["SET GLOBAL rpl_semi_sync_slave_enabled=OFF"] : []
         changeIdentity(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done)
     }
 
-    /// - Parameter endsRootSessions: kills root's sessions on a private server. They would otherwise keep logging under the old server ID.
+    /// - Parameter endsRootSessions: kills root's sessions on a private server. They would otherwise keep logging under
+    ///   the old server ID.
     package func setServerID(_ id: UInt32, endsRootSessions: Bool = false, done: @escaping ResultHandler<Void>) {
-        changeIdentity(["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root@localhost"] : []), done)
+        changeIdentity(
+            ["SET GLOBAL server_id=\(id)"]
+                + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root@localhost"] : []),
+            done
+        )
     }
 
     /// Runs statements that set `server_id`, after which all of the node's own connections replace their sessions.
-    private func changeIdentity(_ statements: [String], if isChange: Bool = true, _ done: @escaping ResultHandler<Void>) {
+    private func changeIdentity(_ statements: [String], if isChange: Bool = true, _ done: @escaping ResultHandler<Void>)
+    {
         control.runInOrder(statements) { [self] result in
             if isChange { server?.identity.changed() }
             done(result)
         }
     }
 
-    package func enableWrites(done: @escaping ResultHandler<Void>) { control.runInOrder(["SET GLOBAL read_only=0"], done: done) }
+    package func enableWrites(done: @escaping ResultHandler<Void>) {
+        control.runInOrder(["SET GLOBAL read_only=0"], done: done)
+    }
 
     /// Sets whether commits wait for the node's acknowledgement.
     package func setSemiSync(_ isEnabled: Bool, done: @escaping ResultHandler<Void> = { _ in }) {
@@ -177,7 +215,8 @@ package struct DatabasePositions {
     package let appliedAsReplica: Position
     /// The last logged transaction of every server that ever wrote to the log.
     package let lastByWriter: [GTID]
-    /// Whether the server has logged anything, and whether it has applied anything as a replica, in any replication domain.
+    /// Whether the server has logged anything, and whether it has applied anything as a replica, in any replication
+    /// domain.
     package let hasLogged: Bool, hasReplicated: Bool
 
     fileprivate init(_ found: SmallResult) {

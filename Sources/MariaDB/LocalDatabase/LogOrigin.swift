@@ -5,8 +5,9 @@ import SchemaCatalog
 
 /// Records whether the database was empty when its binlog began.
 ///
-/// Only then can a replay of the binlog rebuild the database. Otherwise the earlier data, called the base, must reach an empty slave by snapshot.
-/// A database without this record, such as an adopted one or one of release 0.1.0, counts as having a base.
+/// Only then can a replay of the binlog rebuild the database. Otherwise the earlier data, called the base, must reach
+/// an empty slave by snapshot. A database without this record, such as an adopted one or one of release 0.1.0, counts
+/// as having a base.
 @LoopActor package struct LogOrigin {
     /// The contents of a database before its first logged transaction.
     package enum Contents {
@@ -20,7 +21,8 @@ import SchemaCatalog
 
     private let control: ControlConnection
     private let isPrivate: Bool
-    /// For a private database, the record is stored among the database's files, so that replacing those files removes it.
+    /// For a private database, the record is stored among the database's files, so that replacing those files removes
+    /// it.
     private let recordPath: String
 
     init(_ control: ControlConnection, directory: String, isPrivate: Bool) {
@@ -33,7 +35,9 @@ import SchemaCatalog
 
     /// Durably records whether the database was empty before its first logged transaction.
     package func record(_ contents: Contents) throws {
-        if logCoversAllData != (contents == .nothing) { try TextFile.replace(recordPath, with: contents == .nothing ? "empty\n" : "base\n") }
+        if logCoversAllData != (contents == .nothing) {
+            try TextFile.replace(recordPath, with: contents == .nothing ? "empty\n" : "base\n")
+        }
     }
 
     /// Examines a database that has logged nothing yet.
@@ -42,7 +46,10 @@ import SchemaCatalog
         // A snapshot of an external server leaves the mysql database out.
         if isPrivate {
             settings += [
-                "mysql.global_priv WHERE User NOT IN ('mariadb.sys','PUBLIC','') AND (User, Host) <> ('root','localhost')"
+                """
+                mysql.global_priv WHERE User NOT IN ('mariadb.sys','PUBLIC','') AND (User, Host) <> \
+                ('root','localhost')
+                """
                     + " AND LEFT(User, 8) <> 'ddbnode_'",
                 "mysql.time_zone", "mysql.plugin", "mysql.func", "mysql.servers",
             ]
@@ -54,12 +61,18 @@ import SchemaCatalog
         }
     }
 
-    /// Logs one transaction that changes no data, so that the data from before the binlog began has a position in this cluster.
-    /// A snapshot needs that position, and elections compare logs by it.
-    package func logBaseTransaction(serverID: UInt32, _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void) {
-        // An adopted database may have been a replica, and its old position would be mistaken for one in this cluster's log.
-        // Its binlog may also have gaps, so the cluster's log begins with a new file.
+    /// Logs one transaction that changes no data, so that the data from before the binlog began has a position in this
+    /// cluster. A snapshot needs that position, and elections compare logs by it.
+    package func logBaseTransaction(
+        serverID: UInt32,
+        _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void
+    ) {
+        // An adopted database may have been a replica, and its old position would be mistaken for one in this cluster's
+        // log. Its binlog may also have gaps, so the cluster's log begins with a new file.
         let forgetSource = isPrivate ? ["RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos=@@GLOBAL.gtid_binlog_pos"] : []
-        control.runInOrder(["SET GLOBAL server_id=\(serverID)", "FLUSH HOSTS", "FLUSH LOCAL BINARY LOGS"] + forgetSource, done: done)
+        control.runInOrder(
+            ["SET GLOBAL server_id=\(serverID)", "FLUSH HOSTS", "FLUSH LOCAL BINARY LOGS"] + forgetSource,
+            done: done
+        )
     }
 }

@@ -2,9 +2,11 @@ package import ClusterModel
 
 /// The transactions in the master's binlog that the database may not show yet, oldest first.
 ///
-/// The database commits a transaction some time after the node has released it, and only together with the rest of its group.
+/// The database commits a transaction some time after the node has released it, and only together with the rest of its
+/// group.
 package struct PendingCommits: Sendable {
-    /// Beyond this number, the oldest transactions are no longer listed. They stay pending until a later one is confirmed.
+    /// Beyond this number, the oldest transactions are no longer listed. They stay pending until a later one is
+    /// confirmed.
     package static let listedMax: Int = 1024
 
     private var commits: [(position: Position, end: BinlogCoordinates)] = []
@@ -29,8 +31,9 @@ package struct PendingCommits: Sendable {
 
     /// Removes the transactions that a snapshot at these coordinates contains.
     ///
-    /// Only a commit moves the snapshot to the end of a transaction. A rotation or a checkpoint event moves it elsewhere, even past a commit
-    /// that still waits. Such a snapshot therefore confirms only the transactions up to `notWaiting`, which are known not to wait.
+    /// Only a commit moves the snapshot to the end of a transaction. A rotation or a checkpoint event moves it
+    /// elsewhere, even past a commit that still waits. Such a snapshot therefore confirms only the transactions up to
+    /// `notWaiting`, which are known not to wait.
     package mutating func remove(inSnapshotAt snapshot: BinlogCoordinates, notWaiting: Position = .start) {
         guard let commit = commits.last(where: { !snapshot.precedes($0.end) }) else { return }
         remove(upTo: commit.end == snapshot ? commit.position : min(commit.position, notWaiting))

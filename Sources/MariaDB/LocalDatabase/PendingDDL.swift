@@ -6,10 +6,11 @@ package import SystemIO
 
 /// Records on disk whether the database may have run DDL that its binlog lacks. All loops share it.
 ///
-/// DDL and account statements take effect before they are logged, and may wait long for the binlog behind a commit that has no quorum. If the
-/// database dies meanwhile, nothing in its files shows the difference.
+/// DDL and account statements take effect before they are logged, and may wait long for the binlog behind a commit that
+/// has no quorum. If the database dies meanwhile, nothing in its files shows the difference.
 package final class PendingDDL: Sendable {
-    /// One statement. If it is released while `isInFlight` is true, the statement stays pending for the rest of the database's run.
+    /// One statement. If it is released while `isInFlight` is true, the statement stays pending for the rest of the
+    /// database's run.
     package final class Entry {
         package var isInFlight: Bool = false
         private var owner: PendingDDL?
@@ -54,7 +55,9 @@ package final class PendingDDL: Sendable {
     init(directory: String) {
         self.directory = directory
         let mark: Mark
-        do throws(SystemError) { mark = try FileIO.readAll(path, bytesMax: 1)?.first.map { Mark(rawValue: $0) ?? .pending } ?? .none } catch {
+        do throws(SystemError) {
+            mark = try FileIO.readAll(path, bytesMax: 1)?.first.map { Mark(rawValue: $0) ?? .pending } ?? .none
+        } catch {
             mark = .pending
         }
         state.withLock { $0 = State(count: mark == .pending ? 1 : 0, isInDoubt: mark == .inDoubt) }
@@ -89,7 +92,8 @@ package final class PendingDDL: Sendable {
         }
     }
 
-    /// The statements that are still pending belong to an earlier run. This also creates the file, so that a full disk cannot refuse it later.
+    /// The statements that are still pending belong to an earlier run. This also creates the file, so that a full disk
+    /// cannot refuse it later.
     package func databaseStarted() {
         state.withLock { state in
             state.isInDoubt = state.isInDoubt || state.count > 0

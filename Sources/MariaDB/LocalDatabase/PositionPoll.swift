@@ -35,7 +35,9 @@ import MariaDBConnector
     }
 
     /// Registers this poller, replacing any other, to be notified when a wait begins.
-    package func observeWaits() { appliedPosition.setWaitObserver { [weak self] in LoopActor.post { self?.pollNow() } } }
+    package func observeWaits() {
+        appliedPosition.setWaitObserver { [weak self] in LoopActor.post { self?.pollNow() } }
+    }
 
     package func start() {
         isStopped = false
@@ -68,21 +70,25 @@ import MariaDBConnector
         isQueryInFlight = true
         guard appliedPosition.needsSnapshot else { return readPosition() }
         readStatus(like: "binlog_snapshot_%") { [self] status in
-            guard let file = status["binlog_snapshot_file"], let offset = status["binlog_snapshot_position"].flatMap({ UInt64($0) }) else {
+            guard let file = status["binlog_snapshot_file"],
+                let offset = status["binlog_snapshot_position"].flatMap({ UInt64($0) })
+            else {
                 return readPosition()
             }
             let snapshot: BinlogCoordinates = BinlogCoordinates(file: Array(file.utf8), offset: offset)
             appliedPosition.recordSnapshot(at: snapshot, noCommitWaits: false)
             guard appliedPosition.needsSnapshot else { return readPosition() }
             readStatus(like: Self.waitingCommitsVariable) { [self] status in
-                if status[Self.waitingCommitsVariable] == "0" { appliedPosition.recordSnapshot(at: snapshot, noCommitWaits: true) }
+                if status[Self.waitingCommitsVariable] == "0" {
+                    appliedPosition.recordSnapshot(at: snapshot, noCommitWaits: true)
+                }
                 readPosition()
             }
         }
     }
 
-    /// Reads status variables by their lowercase names. The result is empty after an error or after `stop`. Unlike a WHERE clause, a pattern
-    /// keeps the server from computing the other variables.
+    /// Reads status variables by their lowercase names. The result is empty after an error or after `stop`. Unlike a
+    /// WHERE clause, a pattern keeps the server from computing the other variables.
     private func readStatus(like pattern: String, done: @escaping @LoopActor ([String: String]) -> Void) {
         control.query("SHOW GLOBAL STATUS LIKE '\(pattern)'") { [self] result in
             let rows: [[String?]] = isStopped ? [] : (try? result.get())?.rows ?? []
@@ -109,7 +115,8 @@ import MariaDBConnector
         guard !isStopped else { return }
         let pause =
             appliedPosition.hasWaiters
-            ? Self.intervalWithWaitersMs : appliedPosition.value < targetPosition() ? Self.intervalWhenBehindMs : idleIntervalMs
+            ? Self.intervalWithWaitersMs
+            : appliedPosition.value < targetPosition() ? Self.intervalWhenBehindMs : idleIntervalMs
         isAtIdleInterval = pause == idleIntervalMs
         timer = loop.after(milliseconds: pause) { [weak self] in self?.queryPosition() }
     }

@@ -4,7 +4,8 @@ import StatementGate
 
 /// The one table of server settings that the cluster depends on.
 ///
-/// A private server is started with them, and an external server is checked against them. `DatabaseWatch` corrects them on a running server.
+/// A private server is started with them, and an external server is checked against them. `DatabaseWatch` corrects them
+/// on a running server.
 package struct RequiredSettings: Equatable {
     package var isMaster: Bool
     package var serverID: UInt32 = 0
@@ -16,7 +17,13 @@ package struct RequiredSettings: Equatable {
     package var connectionsMin = 0
     package var skipsRowErrors = false
 
-    package init(isMaster: Bool, serverID: UInt32 = 0, holdsCommits: Bool? = nil, isPrivate: Bool, connectionsMin: Int = 0) {
+    package init(
+        isMaster: Bool,
+        serverID: UInt32 = 0,
+        holdsCommits: Bool? = nil,
+        isPrivate: Bool,
+        connectionsMin: Int = 0
+    ) {
         self.isMaster = isMaster
         self.serverID = serverID
         self.delaysCommits = holdsCommits
@@ -67,13 +74,17 @@ package struct RequiredSettings: Equatable {
             guard let found else { return false }
             return switch value {
             // The server reports some numbers with decimals.
-            case .exactly(let wanted): Self.canonical(found) == Self.canonical(wanted) || Double(found) != nil && Double(found) == Double(wanted)
+            case .exactly(let wanted):
+                Self.canonical(found) == Self.canonical(wanted)
+                    || Double(found) != nil && Double(found) == Double(wanted)
             case .atLeast(let least): Int(found) ?? 0 >= least
             }
         }
 
         /// MariaDB 12 reports `read_only` as OFF or ON.
-        private static func canonical(_ value: String) -> String { ["OFF": "0", "ON": "1"][value.uppercased()] ?? value.uppercased() }
+        private static func canonical(_ value: String) -> String {
+            ["OFF": "0", "ON": "1"][value.uppercased()] ?? value.uppercased()
+        }
 
         private var requiredValueText: String {
             switch value {
@@ -84,14 +95,20 @@ package struct RequiredSettings: Equatable {
 
         var serverOption: ServerSetting { ServerSetting(name: variable, value: optionValue ?? requiredValueText) }
         package var setGlobalSQL: String {
-            "SET GLOBAL \(variable)=\(!requiredValueText.isEmpty && requiredValueText.allSatisfy(\.isNumber) ? requiredValueText : "'\(requiredValueText)'")"
+            """
+            SET GLOBAL \
+            \(variable)=\(!requiredValueText.isEmpty && requiredValueText.allSatisfy(\.isNumber) ? requiredValueText : "'\(requiredValueText)'")
+            """
         }
 
         /// Whether changing this setting disturbs the binlog reader whose acknowledgements commits wait for.
         package var affectsCommitGate: Bool { variable.hasPrefix("rpl_semi_sync_") || variable == "binlog_checksum" }
 
         package func mismatchMessage(found: String?) -> String {
-            "\(variable) was \(found.map { $0.isEmpty ? "''" : $0 } ?? "NULL") in place of \(requiredValueText.isEmpty ? "''" : requiredValueText) (\(reason))"
+            """
+            \(variable) was \(found.map { $0.isEmpty ? "''" : $0 } ?? "NULL") in place of \
+            \(requiredValueText.isEmpty ? "''" : requiredValueText) (\(reason))
+            """
         }
     }
 
@@ -102,7 +119,13 @@ package struct RequiredSettings: Equatable {
         let ifPrivate: Enforcement = isPrivate ? .correctedAtRuntime : []
         let general: [Setting] = [
             Setting("server_id", "\(serverID)", .correctedAtRuntime, "it identifies the writer of a transaction"),
-            Setting("log_bin", "1", [.setAtStart, .checkedIfExternal], "the binlog is the replication log", option: "binlog"),
+            Setting(
+                "log_bin",
+                "1",
+                [.setAtStart, .checkedIfExternal],
+                "the binlog is the replication log",
+                option: "binlog"
+            ),
             Setting("binlog_format", "ROW", .always, "slaves apply rows"),
             Setting("binlog_row_image", "FULL", .always, "slaves need whole rows"),
             Setting("binlog_checksum", "CRC32", .always, "corruption must be detected"),
@@ -110,17 +133,40 @@ package struct RequiredSettings: Equatable {
             Setting("gtid_domain_id", "0", .always, "the log must have one order"),
             Setting("log_slave_updates", "1", .checkedIfExternal, "a promoted slave ships its own binlog"),
             Setting("encrypt_binlog", "0", .checkedIfExternal, "the node reads binlog files"),
-            Setting("slave_exec_mode", skipsRowErrors ? "IDEMPOTENT" : "STRICT", .correctedAtRuntime, "nodes must not diverge silently"),
+            Setting(
+                "slave_exec_mode",
+                skipsRowErrors ? "IDEMPOTENT" : "STRICT",
+                .correctedAtRuntime,
+                "nodes must not diverge silently"
+            ),
         ]
         let own: [Setting] = [
             Setting("max_connections", atLeast: connectionsMin, ifPrivate, "the node and its clients need that many"),
             Setting("init_connect", "", ifPrivate, "it would run on clients' connections"),
-            Setting("init_slave", SessionVariables.applierSetupSQL, ifPrivate, "a slave must apply whatever its master accepted"),
-            Setting("expire_logs_days", "0", ifPrivate.union(.setAtStart), "the node purges binlogs that no other node needs"),
-            Setting("log_bin_trust_function_creators", "1", ifPrivate.union(.setAtStart), "the client account creates functions"),
             Setting(
-                "read_only", isMaster ? "0" : "1", [.setAtStart, .correctedAtRuntime],
-                isMaster ? "a master takes writes" : "a slave's data is its master's"),
+                "init_slave",
+                SessionVariables.applierSetupSQL,
+                ifPrivate,
+                "a slave must apply whatever its master accepted"
+            ),
+            Setting(
+                "expire_logs_days",
+                "0",
+                ifPrivate.union(.setAtStart),
+                "the node purges binlogs that no other node needs"
+            ),
+            Setting(
+                "log_bin_trust_function_creators",
+                "1",
+                ifPrivate.union(.setAtStart),
+                "the client account creates functions"
+            ),
+            Setting(
+                "read_only",
+                isMaster ? "0" : "1",
+                [.setAtStart, .correctedAtRuntime],
+                isMaster ? "a master takes writes" : "a slave's data is its master's"
+            ),
         ]
         return general + Self.durabilitySettings(isMaster: isMaster) + own
             + (isMaster || isPrivate ? delaysCommits.map(Self.semiSyncSettings) ?? [] : [])
@@ -137,18 +183,37 @@ package struct RequiredSettings: Equatable {
     }
 
     static func semiSyncSettings(isEnabled: Bool) -> [Setting] {
-        guard isEnabled else { return [Setting("rpl_semi_sync_master_enabled", "0", .correctedAtRuntime, "no node would release a commit")] }
+        guard isEnabled else {
+            return [Setting("rpl_semi_sync_master_enabled", "0", .correctedAtRuntime, "no node would release a commit")]
+        }
         return [
-            Setting("rpl_semi_sync_master_wait_point", "AFTER_SYNC", .correctedAtRuntime, "nothing may be visible before a quorum has it"),
-            Setting("rpl_semi_sync_master_timeout", "4294967295", .correctedAtRuntime, "no commit may complete without a quorum"),
-            Setting("rpl_semi_sync_master_wait_no_slave", "1", .correctedAtRuntime, "no commit may complete without a quorum"),
+            Setting(
+                "rpl_semi_sync_master_wait_point",
+                "AFTER_SYNC",
+                .correctedAtRuntime,
+                "nothing may be visible before a quorum has it"
+            ),
+            Setting(
+                "rpl_semi_sync_master_timeout",
+                "4294967295",
+                .correctedAtRuntime,
+                "no commit may complete without a quorum"
+            ),
+            Setting(
+                "rpl_semi_sync_master_wait_no_slave",
+                "1",
+                .correctedAtRuntime,
+                "no commit may complete without a quorum"
+            ),
             Setting("rpl_semi_sync_master_enabled", "1", .correctedAtRuntime, "commits wait for other nodes"),
         ]
     }
 
     // MARK: Uses
 
-    func settings(_ enforcement: Enforcement) -> [Setting] { allSettings.filter { $0.enforcement.contains(enforcement) } }
+    func settings(_ enforcement: Enforcement) -> [Setting] {
+        allSettings.filter { $0.enforcement.contains(enforcement) }
+    }
 
     /// The select list that reads the settings, each under its own name.
     func selectList(_ enforcement: Enforcement) -> String {
@@ -163,7 +228,9 @@ package struct RequiredSettings: Equatable {
 extension PrivateServerOptions {
     /// Creates the options of a server that has the required settings of its role.
     package init(directory: String, serverID: UInt32, role: Role) {
-        let required = RequiredSettings(isMaster: role == .master, isPrivate: true).settings(.setAtStart).map(\.serverOption)
+        let required = RequiredSettings(isMaster: role == .master, isPrivate: true).settings(.setAtStart).map(
+            \.serverOption
+        )
         self.init(directory: directory, serverID: serverID, required: required)
     }
 }

@@ -14,7 +14,10 @@ package final class ControlConnection {
 
     private static let queuedRequestsMax = 1000
     private static let queueFullError = DatabaseError(
-        number: 1040, state: "08004", message: Array("too many internal statements are queued for the node's database".utf8))
+        number: 1040,
+        state: "08004",
+        message: Array("too many internal statements are queued for the node's database".utf8)
+    )
 
     private let loop: EventLoop
     package private(set) var target: DatabaseTarget?
@@ -30,8 +33,10 @@ package final class ControlConnection {
     private let reconnects: Bool
 
     /// - Parameters:
-    ///   - isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is never replaced.
-    ///   - reconnects: if false, statements fail instead of running in a second session, which would lack the locks of the first.
+    ///   - isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is
+    ///     never replaced.
+    ///   - reconnects: if false, statements fail instead of running in a second session, which would lack the locks of
+    ///     the first.
     package init(_ loop: EventLoop, isLogged: Bool = true, reconnects: Bool = true) {
         self.reconnects = reconnects
         self.loop = loop
@@ -61,7 +66,11 @@ package final class ControlConnection {
         query(sql, continuesSequence: false, done: done)
     }
 
-    private func query(_ sql: String, continuesSequence: Bool, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+    private func query(
+        _ sql: String,
+        continuesSequence: Bool,
+        done: @escaping (Result<SmallResult, DatabaseError>) -> Void
+    ) {
         guard target != nil else { return done(.failure(.closed)) }
         guard requests.count < Self.queuedRequestsMax else { return done(.failure(Self.queueFullError)) }
         requests.append(Request(sql: sql, continuesSequence: continuesSequence, done: done))
@@ -77,7 +86,11 @@ package final class ControlConnection {
         run(statements[...], [], done)
     }
 
-    private func run(_ statements: ArraySlice<String>, _ rows: [[[String?]]], _ done: @escaping (Result<[[[String?]]], DatabaseError>) -> Void) {
+    private func run(
+        _ statements: ArraySlice<String>,
+        _ rows: [[[String?]]],
+        _ done: @escaping (Result<[[[String?]]], DatabaseError>) -> Void
+    ) {
         guard let first = statements.first else { return done(.success(rows)) }
         query(first, continuesSequence: statements.startIndex > 0) { [self] result in
             switch result {
@@ -91,7 +104,9 @@ package final class ControlConnection {
         guard !isRunningRequest, let request = requests.first else { return }
         isRunningRequest = true
         let changeCount: Int? = target?.serverIdentity?.changeCount
-        if let connection, connection.isOpen, changeCount == identityChangeCount || request.continuesSequence { return run(request, on: connection) }
+        if let connection, connection.isOpen, changeCount == identityChangeCount || request.continuesSequence {
+            return run(request, on: connection)
+        }
         guard let target else { return }
         guard reconnects || connection == nil else { return finish(request, .failure(.closed)) }
         connection.take()?.close()

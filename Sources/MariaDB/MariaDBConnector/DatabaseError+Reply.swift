@@ -15,13 +15,21 @@ extension PoolError {
         switch self {
         case .databaseDown(let cause):
             let reason = cause.map { " (\($0.messageText))" } ?? ""
-            return ReplyError(.databaseDown, "this node's own MariaDB does not answer\(reason); try again shortly, or see .status")
+            return ReplyError(
+                .databaseDown,
+                "this node's own MariaDB does not answer\(reason); try again shortly, or see .status"
+            )
         case .refused(let error): return error.reply
-        case .exhausted(let limit): return ReplyError(.poolExhausted, "all \(limit) database connections of this node stayed in use; \(advice)")
+        case .exhausted(let limit):
+            return ReplyError(.poolExhausted, "all \(limit) database connections of this node stayed in use; \(advice)")
         case .accountFull(let own, let limit):
             return ReplyError(
                 .poolExhausted,
-                "this account has \(own) of this node's \(limit) database connections in use, and the others are kept for other accounts; \(advice)")
+                """
+                this account has \(own) of this node's \(limit) database connections in use, and the others are kept \
+                for other accounts; \(advice)
+                """
+            )
         case .closed: return ReplyError(.shuttingDown, "this node is stopping; connect to another one")
         }
     }

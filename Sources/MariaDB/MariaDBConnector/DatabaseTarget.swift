@@ -4,8 +4,9 @@ package import MySQLProtocol
 
 /// The account a connection logs in with.
 package struct DatabaseAccount: Hashable, Sendable {
-    /// The address under which a client on this machine logs in as root. `root@localhost` belongs to the database's socket, so such a client
-    /// must match another account, such as `root@'%'`. No resolver names this address `localhost`.
+    /// The address under which a client on this machine logs in as root. `root@localhost` belongs to the database's
+    /// socket, so such a client must match another account, such as `root@'%'`. No resolver names this address
+    /// `localhost`.
     package static let localRootHost: String = "127.0.0.2"
 
     private struct Credentials: Equatable {
@@ -16,7 +17,8 @@ package struct DatabaseAccount: Hashable, Sendable {
         var negotiatedTLS: NegotiatedTLS?
     }
 
-    /// The pool copies, hashes and compares an account several times for each statement. The reference makes that cheap.
+    /// The pool copies, hashes and compares an account several times for each statement. The reference makes that
+    /// cheap.
     private final class Shared: Sendable {
         let credentials: Credentials
         let hash: Int
@@ -50,7 +52,8 @@ package struct DatabaseAccount: Hashable, Sendable {
         set { credentials.clientHost = newValue }
     }
 
-    /// The TLS parameters that the client negotiated with the node, which the node repeats to the server. Nil unless the account requires TLS.
+    /// The TLS parameters that the client negotiated with the node, which the node repeats to the server. Nil unless
+    /// the account requires TLS.
     package var negotiatedTLS: NegotiatedTLS? {
         get { shared.credentials.negotiatedTLS }
         set { credentials.negotiatedTLS = newValue }
@@ -70,7 +73,14 @@ package struct DatabaseAccount: Hashable, Sendable {
     package func with(passwordHash: [UInt8]) -> DatabaseAccount {
         var account = self
         account.shared = Shared(
-            Credentials(user: user, password: "", passwordHash: WipedBytes(passwordHash), clientHost: clientHost, negotiatedTLS: negotiatedTLS))
+            Credentials(
+                user: user,
+                password: "",
+                passwordHash: WipedBytes(passwordHash),
+                clientHost: clientHost,
+                negotiatedTLS: negotiatedTLS
+            )
+        )
         return account
     }
 
@@ -84,7 +94,8 @@ package struct DatabaseAccount: Hashable, Sendable {
     var withoutLoginOptions: DatabaseAccount { with(LoginOptions()) }
 
     package static func == (one: DatabaseAccount, other: DatabaseAccount) -> Bool {
-        (one.shared === other.shared || one.shared.credentials == other.shared.credentials) && one.options == other.options
+        (one.shared === other.shared || one.shared.credentials == other.shared.credentials)
+            && one.options == other.options
     }
 
     package func hash(into hasher: inout Hasher) { hasher.combine(shared.hash) }
@@ -138,7 +149,11 @@ package struct DatabaseTarget: Sendable {
     var allSetupStatements: [String] { setupStatements + account.options.setupStatements }
 
     package init(
-        endpoint: DatabaseEndpoint, account: DatabaseAccount, setup: [String] = [], multiStatements: Bool = false, connectTimeoutMs: Int = 10_000
+        endpoint: DatabaseEndpoint,
+        account: DatabaseAccount,
+        setup: [String] = [],
+        multiStatements: Bool = false,
+        connectTimeoutMs: Int = 10_000
     ) {
         self.endpoint = endpoint
         self.account = account
@@ -149,7 +164,8 @@ package struct DatabaseTarget: Sendable {
 }
 
 extension LoginOptions {
-    /// Returns the collation with this ID, if every supported series has it. libmariadb also lists those that only MySQL has.
+    /// Returns the collation with this ID, if every supported series has it. libmariadb also lists those that only
+    /// MySQL has.
     package static func builtInCollation(id: UInt16) -> String? {
         guard id <= 247, ![76, 100].contains(id) else { return nil }
         return mariadb_get_charset_by_nr(UInt32(id)).map { String(cString: $0.pointee.name) }

@@ -1,4 +1,5 @@
-/// Calls a callback at most once. A broken connection fails every request in flight, but their common caller expects one result.
+/// Calls a callback at most once. A broken connection fails every request in flight, but their common caller expects
+/// one result.
 final class OnceCallback {
     private var done: ((Result<SmallResult, DatabaseError>) -> Void)?
 

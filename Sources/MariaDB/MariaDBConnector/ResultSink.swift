@@ -13,7 +13,8 @@ package struct ResultRow {
     package func forEachField(_ body: (UnsafeRawBufferPointer?) -> Void) { RowFields.forEach(payload, body) }
 }
 
-/// Receives the reply to a statement. Every stage from the database connection to the client's front end implements this protocol.
+/// Receives the reply to a statement. Every stage from the database connection to the client's front end implements
+/// this protocol.
 package protocol ResultSink<Failure>: AnyObject {
     associatedtype Failure: Error
 

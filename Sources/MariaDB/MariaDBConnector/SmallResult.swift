@@ -28,14 +28,18 @@ package struct SmallResult: Sendable {
     }
 }
 
-/// Collects a result set in memory, keeping the last one if there are several. A result over the size limit fails instead of being truncated.
+/// Collects a result set in memory, keeping the last one if there are several. A result over the size limit fails
+/// instead of being truncated.
 final class CollectedRows: ResultSink {
     /// Each row counts as its payload size plus `rowOverheadBytes`.
     static let bytesMax = 128 << 20
     private static let rowOverheadBytes = 64
     /// Uses the code ER_OUT_OF_RESOURCES.
     private static let tooLargeError = DatabaseError(
-        number: 1041, state: "HY000", message: Array("the result of one of the node's own queries is larger than \(bytesMax >> 20) MiB".utf8))
+        number: 1041,
+        state: "HY000",
+        message: Array("the result of one of the node's own queries is larger than \(bytesMax >> 20) MiB".utf8)
+    )
 
     private var collectedBytes = 0
     private let done: (Result<SmallResult, DatabaseError>) -> Void
@@ -44,7 +48,10 @@ final class CollectedRows: ResultSink {
     init(_ done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { self.done = done }
 
     func columns(_ columns: [ColumnDefinition]) {
-        result = SmallResult(columns: columns.map { String(decoding: $0.name, as: UTF8.self) }, columnTypes: columns.map(\.type))
+        result = SmallResult(
+            columns: columns.map { String(decoding: $0.name, as: UTF8.self) },
+            columnTypes: columns.map(\.type)
+        )
     }
 
     func row(_ row: borrowing ResultRow) {
@@ -56,7 +63,9 @@ final class CollectedRows: ResultSink {
     }
 
     func ended(_ summary: ResultEnd) {
-        if !summary.hasMoreResults { done(collectedBytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLargeError)) }
+        if !summary.hasMoreResults {
+            done(collectedBytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLargeError))
+        }
     }
 
     func failed(_ error: DatabaseError) { done(.failure(error)) }

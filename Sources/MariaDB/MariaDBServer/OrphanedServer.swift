@@ -9,15 +9,19 @@ enum OrphanedServer {
     static func stopAll(_ paths: ServerPaths, graceMs: UInt64) throws(MariaDBServerError) -> [Int32] {
         var stopped: [Int32] = []
         for directory in [paths.dataDirectory, paths.initializationDirectory] {
-            for pid in processes(workingOn: directory) where try stop(pid, on: directory, graceMs: graceMs) { stopped.append(pid) }
+            for pid in processes(workingOn: directory) where try stop(pid, on: directory, graceMs: graceMs) {
+                stopped.append(pid)
+            }
         }
         return stopped
     }
 
-    /// Returns the processes that have a `--datadir` argument and this directory as their working directory. Directories are compared by
-    /// inode, because the same path in another container is a different directory.
+    /// Returns the processes that have a `--datadir` argument and this directory as their working directory.
+    /// Directories are compared by inode, because the same path in another container is a different directory.
     private static func processes(workingOn directory: String) -> [Int32] {
-        System.entries(of: "/proc").compactMap { Int32($0) }.filter { $0 != getpid() && usesDataDirectory($0, on: directory) }
+        System.entries(of: "/proc").compactMap { Int32($0) }.filter {
+            $0 != getpid() && usesDataDirectory($0, on: directory)
+        }
     }
 
     private static func usesDataDirectory(_ pid: Int32, on directory: String) -> Bool {
@@ -26,7 +30,8 @@ enum OrphanedServer {
         guard line.split(separator: 0).contains(where: { $0.starts(with: option) }) else { return false }
         var own = stat()
         var theirs = stat()
-        return stat(directory, &own) == 0 && stat("/proc/\(pid)/cwd", &theirs) == 0 && own.st_dev == theirs.st_dev && own.st_ino == theirs.st_ino
+        return stat(directory, &own) == 0 && stat("/proc/\(pid)/cwd", &theirs) == 0 && own.st_dev == theirs.st_dev
+            && own.st_ino == theirs.st_ino
     }
 
     private static func stop(_ pid: Int32, on directory: String, graceMs: UInt64) throws(MariaDBServerError) -> Bool {
@@ -39,7 +44,11 @@ enum OrphanedServer {
             if ddb_signal_process(descriptor, signal) != 0, errno != ESRCH {
                 throw .system(trying: "stop the orphaned database process", path: String(pid), code: errno)
             }
-            if WaitOutcome.waitForFirst(stop: nil, exitOf: descriptor, untilMs: MonotonicClock.nowMs() + waitMs) == .exit { return true }
+            if WaitOutcome.waitForFirst(stop: nil, exitOf: descriptor, untilMs: MonotonicClock.nowMs() + waitMs)
+                == .exit
+            {
+                return true
+            }
         }
         throw .system(trying: "stop the orphaned database process", path: String(pid), code: ETIMEDOUT)
     }

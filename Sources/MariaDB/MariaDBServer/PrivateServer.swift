@@ -1,11 +1,11 @@
 import Glibc
 import SystemIO
 
-/// Supervises the node's own mariadbd. The server is initialized on the first start, listens only on a Unix socket, is restarted if it
-/// dies, and exits with the node, even if the node crashes.
+/// Supervises the node's own mariadbd. The server is initialized on the first start, listens only on a Unix socket, is
+/// restarted if it dies, and exits with the node, even if the node crashes.
 ///
-/// An instance is single-use: call `start()` once, then `stop()`, and create a new one only after `stopped`. All work runs on a dedicated
-/// thread, so no method blocks. Releasing the instance also stops the server.
+/// An instance is single-use: call `start()` once, then `stop()`, and create a new one only after `stopped`. All work
+/// runs on a dedicated thread, so no method blocks. Releasing the instance also stops the server.
 package final class PrivateServer: Sendable {
     private let options: PrivateServerOptions
     private let onEvent: @Sendable (ServerEvent) -> Void
@@ -29,14 +29,17 @@ package final class PrivateServer: Sendable {
         if let code = started { onEvent(.failed(.system(trying: "start", path: "the database's thread", code: code))) }
     }
 
-    /// Stops the server (SIGTERM, then SIGKILL after the stop timeout) or aborts its initialization. `stopped` follows. Idempotent.
+    /// Stops the server (SIGTERM, then SIGKILL after the stop timeout) or aborts its initialization. `stopped` follows.
+    /// Idempotent.
     ///
-    /// - Parameter killing: sends SIGKILL immediately. A clean shutdown would complete commits that are still waiting for other nodes.
+    /// - Parameter killing: sends SIGKILL immediately. A clean shutdown would complete commits that are still waiting
+    ///   for other nodes.
     package func stop(killing: Bool = false) {
         if killing { stopMode.useSIGKILL() }
         stopRequest.signal()
     }
 
-    /// Disables restarts, because crash recovery would decide the outcome of commits that wait for a quorum. An exit reports `exited` and `stopped`.
+    /// Disables restarts, because crash recovery would decide the outcome of commits that wait for a quorum. An exit
+    /// reports `exited` and `stopped`.
     package func disableRestart() { stopMode.disableRestart() }
 }

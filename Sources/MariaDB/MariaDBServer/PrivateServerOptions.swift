@@ -13,7 +13,8 @@ package struct ServerSetting: Sendable, Equatable {
 
     /// Besides the character set, a node's defaults that an application can notice.
     package static let applicationDefaults: [ServerSetting] = [
-        ServerSetting(name: "default-storage-engine", value: "InnoDB"), ServerSetting(name: "max-allowed-packet", value: "64M"),
+        ServerSetting(name: "default-storage-engine", value: "InnoDB"),
+        ServerSetting(name: "max-allowed-packet", value: "64M"),
     ]
 
     private static let valuelessOptions: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
@@ -33,7 +34,9 @@ package struct ServerSetting: Sendable, Equatable {
         Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
     }
 
-    package static func isZoneName(_ zone: String) -> Bool { zone.first?.isLetter == true && zone.uppercased() != "SYSTEM" }
+    package static func isZoneName(_ zone: String) -> Bool {
+        zone.first?.isLetter == true && zone.uppercased() != "SYSTEM"
+    }
 
     var isSecret: Bool { isSecretOption(name, value: value) }
 
@@ -41,15 +44,21 @@ package struct ServerSetting: Sendable, Equatable {
     package var optionFileLines: [String] {
         let isZone: Bool = normalizedName == "default_time_zone"
         return (isSecret || isZone ? ["--\(name)=\(value)"] : arguments).map { argument in
-            let parts: [Substring] = argument.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            return parts.count == 1 ? String(parts[0]) : "\(parts[0]) = \(Quoting.stringLiteral(String(parts[1]), in: "\""))"
+            let parts: [Substring] = argument.dropFirst(2).split(
+                separator: "=",
+                maxSplits: 1,
+                omittingEmptySubsequences: false
+            )
+            return parts.count == 1
+                ? String(parts[0]) : "\(parts[0]) = \(Quoting.stringLiteral(String(parts[1]), in: "\""))"
         }
     }
 
     /// The setting on mariadbd's command line. `ServerProcess` passes a secret one in a file instead.
     var arguments: [String] {
         guard !isSecret else { return [] }
-        // The server would not start without the zone in its tables, which a new node has yet to receive. `GlobalsAdmin` sets it later.
+        // The server would not start without the zone in its tables, which a new node has yet to receive.
+        // `GlobalsAdmin` sets it later.
         if normalizedName == "default_time_zone", Self.isZoneName(value) { return [] }
         if ["ignore_db_dirs", "performance_schema_instrument"].contains(normalizedName) {
             return value.split(separator: ",").map { "--\(name)=\($0)" }
@@ -78,13 +87,15 @@ package struct ServerAccount: Sendable, Equatable {
 
 /// The configuration of a private server.
 package struct PrivateServerOptions: Sendable {
-    /// The absolute path of the node's data directory. The server's files are in its `mariadb` subdirectory and its log is `mariadb.log`.
+    /// The absolute path of the node's data directory. The server's files are in its `mariadb` subdirectory and its log
+    /// is `mariadb.log`.
     package var dataDirectory: String
     /// Must be unique in the cluster and not 0.
     package var serverID: UInt32
     /// The settings that replication depends on. They override the operator's.
     package var requiredSettings: [ServerSetting]
-    /// Makes crash recovery roll back unacknowledged commits and truncate the binlog. The server refuses to start if that is impossible.
+    /// Makes crash recovery roll back unacknowledged commits and truncate the binlog. The server refuses to start if
+    /// that is impossible.
     package var rollsBackWaitingCommits = false
     /// The path or name of mariadbd, or nil to search the standard directories.
     package var program: String?
@@ -98,7 +109,8 @@ package struct PrivateServerOptions: Sendable {
     static let defaultConnectionsMax: Int = 512
     /// The server's key and certificate, and its trusted CAs, as PEM, for accounts that require TLS. Nil disables TLS.
     package var tlsCredentials: (identity: String, authorities: String)?
-    /// Startup fails if the log does not grow for this long. While the log grows, as during crash recovery, startup may take up to an hour.
+    /// Startup fails if the log does not grow for this long. While the log grows, as during crash recovery, startup may
+    /// take up to an hour.
     package var startTimeoutMs: UInt64 = 60_000
     /// The time between SIGTERM and SIGKILL.
     package var stopTimeoutMs: UInt64 = 30_000

@@ -23,7 +23,8 @@ package struct ServerExit: Sendable, Equatable {
     package let failuresInARow: Int
 }
 
-/// A lifecycle event of the private server. No retry follows `failed`. After `stop()`, the last event is always `stopped`.
+/// A lifecycle event of the private server. No retry follows `failed`. After `stop()`, the last event is always
+/// `stopped`.
 package enum ServerEvent: Sendable, Equatable {
     /// The server's files are being initialized for the first start.
     case creating

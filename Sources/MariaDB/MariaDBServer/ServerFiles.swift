@@ -16,11 +16,17 @@ struct ServerFiles {
         try System.removeTree(paths.initializationDirectory)
     }
 
-    /// Runs the installer in a temporary directory, then syncs the directory and renames it. Returns false if a stop was requested.
-    func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(MariaDBServerError) -> Bool {
+    /// Runs the installer in a temporary directory, then syncs the directory and renames it. Returns false if a stop
+    /// was requested.
+    func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest)
+        throws(MariaDBServerError) -> Bool
+    {
         try checkSpace()
         try System.makeDirectory(paths.initializationDirectory)
-        let child = try System.start(ProcessCommand(installer, Arguments.forInstaller(settings), in: paths.initializationDirectory), log: log)
+        let child = try System.start(
+            ProcessCommand(installer, Arguments.forInstaller(settings), in: paths.initializationDirectory),
+            log: log
+        )
         switch child.wait(stop: stop, untilMs: MonotonicClock.nowMs() + Self.createTimeoutMs) {
         case .exit: break
         case .stop:
@@ -29,7 +35,10 @@ struct ServerFiles {
             return false
         case .timeout, .readable:
             child.terminate(graceMs: 0)
-            throw .creationFailed(how: "took longer than \(Self.createTimeoutMs / 1000) s", lastLogLines: log.lastLines())
+            throw .creationFailed(
+                how: "took longer than \(Self.createTimeoutMs / 1000) s",
+                lastLogLines: log.lastLines()
+            )
         }
         let exit: ProcessExit = child.reap()
         guard exit.isSuccess else {
@@ -38,7 +47,9 @@ struct ServerFiles {
             throw .creationFailed(how: "\(exit)", lastLogLines: errors.isEmpty ? log.lastLines() : errors)
         }
         try System.syncFileSystem(of: paths.initializationDirectory)
-        try System.call("rename", paths.initializationDirectory) { rename(paths.initializationDirectory, paths.dataDirectory) }
+        try System.call("rename", paths.initializationDirectory) {
+            rename(paths.initializationDirectory, paths.dataDirectory)
+        }
         try System.syncFileSystem(of: paths.nodeDirectory)
         return true
     }
@@ -47,6 +58,8 @@ struct ServerFiles {
         var status = statvfs()
         try System.call("read the free space of", paths.nodeDirectory) { statvfs(paths.nodeDirectory, &status) }
         let freeMiB = (UInt64(status.f_bavail) * UInt64(status.f_frsize)) >> 20
-        if freeMiB < Self.spaceNeededMiB { throw .noSpace(path: paths.nodeDirectory, freeMiB: freeMiB, neededMiB: Self.spaceNeededMiB) }
+        if freeMiB < Self.spaceNeededMiB {
+            throw .noSpace(path: paths.nodeDirectory, freeMiB: freeMiB, neededMiB: Self.spaceNeededMiB)
+        }
     }
 }

@@ -1,7 +1,8 @@
 import ClusterModel
 import Glibc
 
-/// The log file for the standard output and error of a MariaDB program. It is opened for appending, and rotation keeps one old file.
+/// The log file for the standard output and error of a MariaDB program. It is opened for appending, and rotation keeps
+/// one old file.
 final class ServerLog {
     static let rotateAtBytes = 16 << 20
     static let lastLinesMax = 15
@@ -41,10 +42,14 @@ final class ServerLog {
     /// The first lines of this run, unredacted.
     func firstLinesUnredacted() -> [String] { lines(from: runStartOffset) }
 
-    /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact them too.
+    /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact
+    /// them too.
     func lastLines() -> [String] {
         let offset = max(runStartOffset, sizeBytes - Self.tailBytesMax)
-        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == runStartOffset).suffix(
+        return ServerMessageRedactor.withoutValues(
+            lines(from: offset, eachBytesMax: .max),
+            isWhole: offset == runStartOffset
+        ).suffix(
             Self.lastLinesMax
         )
         .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
@@ -53,16 +58,20 @@ final class ServerLog {
     /// Whether this run has written the text.
     func contains(_ text: String) -> Bool {
         // The pieces overlap, so that no line is missed at their boundaries.
-        stride(from: runStartOffset, to: sizeBytes, by: Self.readBytesMax / 2).contains { lines(from: $0).contains { $0.contains(text) } }
+        stride(from: runStartOffset, to: sizeBytes, by: Self.readBytesMax / 2).contains {
+            lines(from: $0).contains { $0.contains(text) }
+        }
     }
 
     /// The first error lines of this run.
     func errorLines() -> [String] {
-        lines(from: runStartOffset).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessageRedactor.withoutValues($0) }
+        lines(from: runStartOffset).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map {
+            ServerMessageRedactor.withoutValues($0)
+        }
     }
 
-    /// The error that aborted the `--init-file`, if any. The line starts with `ERROR: ` and a number, without a timestamp, and appears just
-    /// before the server is ready.
+    /// The error that aborted the `--init-file`, if any. The line starts with `ERROR: ` and a number, without a
+    /// timestamp, and appears just before the server is ready.
     func initFileError() -> String? {
         let marker = "ERROR: "
         return lines(from: max(runStartOffset, sizeBytes - Self.readBytesMax)).first {

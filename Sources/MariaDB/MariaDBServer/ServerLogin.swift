@@ -17,17 +17,21 @@ package struct ServerLogin: Sendable {
         self.password = password
     }
 
-    /// Returns an option file for MariaDB's programs. On a command line, the password would be visible to every local user.
+    /// Returns an option file for MariaDB's programs. On a command line, the password would be visible to every local
+    /// user.
     func optionFileText() throws(MariaDBServerError) -> String {
         let endpoint: [(String, String)] =
             switch address {
             case .socket(let path): [("socket", path), ("protocol", "socket")]
             case .tcp(let host, let port): [("host", host), ("port", "\(port)"), ("protocol", "tcp")]
             }
-        // From MariaDB 11.4 on, these programs otherwise refuse a server without TLS, which the node's own connections accept.
+        // From MariaDB 11.4 on, these programs otherwise refuse a server without TLS, which the node's own connections
+        // accept.
         var lines = "loose-ssl-verify-server-cert=0\n"
         for (name, value) in endpoint + [("user", user), ("password", password)] {
-            guard ServerPaths.isSafeSingleLine(value) || value.isEmpty else { throw .unwritable(what: "the address or account of the database") }
+            guard ServerPaths.isSafeSingleLine(value) || value.isEmpty else {
+                throw .unwritable(what: "the address or account of the database")
+            }
             lines += "\(name)=\(Quoting.stringLiteral(value, in: "\""))\n"
         }
         return ["mariadb-backup", "mariadb-dump", "client"].map { "[\($0)]\n\(lines)" }.joined()

@@ -33,11 +33,13 @@ struct ServerPaths {
     let certificateFile: String
     let trustedCAsFile: String
     let secureFileDirectory: String
-    /// The directory for temporary tables. It is not `/tmp` because a starting mariadbd deletes all such files there, even other servers'.
+    /// The directory for temporary tables. It is not `/tmp` because a starting mariadbd deletes all such files there,
+    /// even other servers'.
     let temporaryDirectory: String
     let pidFile: String
     let socket: String
-    /// The socket's directory if the data directory's path is too long for a socket address. Nil if the socket is in the data directory.
+    /// The socket's directory if the data directory's path is too long for a socket address. Nil if the socket is in
+    /// the data directory.
     let socketDirectory: String?
 
     init(directory: String) throws(MariaDBServerError) {
@@ -84,16 +86,24 @@ struct ServerPaths {
         try Self.verifyPrivate(socketDirectory)
     }
 
-    /// `/tmp` is world-writable. Another user who owned or could write to the socket's directory would gain access to the database.
+    /// `/tmp` is world-writable. Another user who owned or could write to the socket's directory would gain access to
+    /// the database.
     static func verifyPrivate(_ path: String) throws(MariaDBServerError) {
         var status = stat()
         try System.call("stat", path) { lstat(path, &status) }
-        if status.st_mode & S_IFMT != S_IFDIR { throw .socketDirectoryUnsafe(path: path, why: "it is not a directory itself") }
-        if status.st_uid != geteuid() { throw .socketDirectoryUnsafe(path: path, why: "it belongs to user \(status.st_uid)") }
-        if status.st_mode & 0o077 != 0 { throw .socketDirectoryUnsafe(path: path, why: "other users have access to it") }
+        if status.st_mode & S_IFMT != S_IFDIR {
+            throw .socketDirectoryUnsafe(path: path, why: "it is not a directory itself")
+        }
+        if status.st_uid != geteuid() {
+            throw .socketDirectoryUnsafe(path: path, why: "it belongs to user \(status.st_uid)")
+        }
+        if status.st_mode & 0o077 != 0 {
+            throw .socketDirectoryUnsafe(path: path, why: "other users have access to it")
+        }
     }
 
-    /// Whether the text is non-empty and free of NUL bytes and line breaks, so that it is safe in an argument or a line of SQL.
+    /// Whether the text is non-empty and free of NUL bytes and line breaks, so that it is safe in an argument or a line
+    /// of SQL.
     static func isSafeSingleLine(_ text: String) -> Bool {
         !text.isEmpty && !text.utf8.contains { $0 == 0 || $0 == 0x0A || $0 == 0x0D }
     }

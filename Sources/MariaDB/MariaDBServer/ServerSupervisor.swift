@@ -1,7 +1,8 @@
 import Glibc
 import SystemIO
 
-/// The supervision loop of one private server. It runs on the thread that spawns the server, because the server dies with that thread.
+/// The supervision loop of one private server. It runs on the thread that spawns the server, because the server dies
+/// with that thread.
 struct ServerSupervisor {
     private(set) var options: PrivateServerOptions
     let stopRequest: StopRequest
@@ -39,7 +40,9 @@ struct ServerSupervisor {
         try paths.createDirectories()
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { onEvent(.orphanStopped(pid: pid)) }
+        for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) {
+            onEvent(.orphanStopped(pid: pid))
+        }
         try SnapshotFiles(paths).recoverAfterCrash()
         while case .exited(let how, let lines, let healthyMs) = try runOnceToleratingErrors(paths) {
             guard case .restart(let inMs) = restartPolicy.decideAfterExit(healthyMs: healthyMs) else {
@@ -48,13 +51,20 @@ struct ServerSupervisor {
             let isLast = stopMode.isRestartDisabled
             onEvent(
                 .exited(
-                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restartPolicy.failuresInARow))
+                    ServerExit(
+                        explanation: how,
+                        lastLogLines: lines,
+                        restartInMs: isLast ? nil : inMs,
+                        failuresInARow: restartPolicy.failuresInARow
+                    )
+                )
             )
             if isLast || stopRequest.wait(ms: inMs) { return }
         }
     }
 
-    /// Once the server has been ready, a startup error may be transient (a full disk, a package upgrade), so it is treated like an exit.
+    /// Once the server has been ready, a startup error may be transient (a full disk, a package upgrade), so it is
+    /// treated like an exit.
     private mutating func runOnceToleratingErrors(_ paths: ServerPaths) throws(MariaDBServerError) -> RunEnd {
         do throws(MariaDBServerError) {
             return try runOnce(paths)
@@ -84,18 +94,28 @@ struct ServerSupervisor {
         defer { for path in secrets + [paths.socket, paths.secretOptionsFile] { unlink(path) } }
         unlink(paths.socket)
         let server: ServerProcess = try ServerProcess(
-            MariaDBPrograms(server: options.program), arguments, secretsOf: options.operatorSettings, secretsFile: paths.secretOptionsFile,
-            in: paths.dataDirectory, log: log)
+            MariaDBPrograms(server: options.program),
+            arguments,
+            secretsOf: options.operatorSettings,
+            secretsFile: paths.secretOptionsFile,
+            in: paths.dataDirectory,
+            log: log
+        )
         let child: ChildProcess = server.child
         onEvent(.starting(pid: child.pid))
         switch server.waitUntilReady(socket: paths.socket, stop: stopRequest, silenceMs: options.startTimeoutMs) {
-        // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses nothing.
+        // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses
+        // nothing.
         case .stop:
             child.terminate(graceMs: 0)
             return .stopped
         case .timeout:
             child.terminate(graceMs: 0)
-            return .exited(how: "did not accept connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
+            return .exited(
+                how: "did not accept connections in time and was stopped",
+                lastLogLines: log.lastLines(),
+                healthyMs: 0
+            )
         case .exit:
             return .exited(how: "\(child.reap())", lastLogLines: log.lastLines(), healthyMs: 0)
         case .ready(let version):
@@ -108,7 +128,11 @@ struct ServerSupervisor {
                 guard stopRequest.isRequested else { throw error }
                 return .stopped
             }
-            return monitor(child, RunningServer(socket: paths.socket, pid: child.pid, version: version, files: record), log)
+            return monitor(
+                child,
+                RunningServer(socket: paths.socket, pid: child.pid, version: version, files: record),
+                log
+            )
         }
     }
 
@@ -130,7 +154,9 @@ struct ServerSupervisor {
         onEvent(.seriesFound(installed))
         if try SeriesRecord.series(of: paths.dataDirectory) ?? installed < installed {
             let errors: [String] = try OptionCheck.evaluate(options.operatorSettings, program: options.program).errors
-            guard errors.isEmpty else { throw .startFailed(how: "refuses an option, so its files were not upgraded", lastLogLines: errors) }
+            guard errors.isEmpty else {
+                throw .startFailed(how: "refuses an option, so its files were not upgraded", lastLogLines: errors)
+            }
         }
         return try SeriesRecord.prepare(paths.dataDirectory, for: installed)
     }
@@ -141,7 +167,10 @@ struct ServerSupervisor {
         try SeriesUpgrade(
             programs: MariaDBPrograms(server: options.program),
             login: ServerLogin(.socket(paths.socket), user: account.name, password: account.password),
-            datadir: paths.dataDirectory, work: paths.temporaryDirectory, logPath: paths.upgradeLogFile, stop: stopRequest
+            datadir: paths.dataDirectory,
+            work: paths.temporaryDirectory,
+            logPath: paths.upgradeLogFile,
+            stop: stopRequest
         ).run(record, serverLog: log)
     }
 

@@ -53,10 +53,17 @@ package struct AdoptedFiles {
 
     /// The upgrade needs a server of its own, because it ends with FLUSH PRIVILEGES, which turns passwords on.
     package func upgrade(to series: ServerSeries) throws(OperationFailure) {
-        try OperationFailure.catching { () throws(MariaDBServerError) in _ = try SeriesRecord.prepare(datadir, for: series) }
+        try OperationFailure.catching { () throws(MariaDBServerError) in
+            _ = try SeriesRecord.prepare(datadir, for: series)
+        }
         try withServer { server throws(OperationFailure) in
             try OperationFailure.catching { () throws(MariaDBServerError) in
-                try server.upgradeFiles(user: "root", password: "", logPath: savedDirectory + ".upgrade.log", isForced: true)
+                try server.upgradeFiles(
+                    user: "root",
+                    password: "",
+                    logPath: savedDirectory + ".upgrade.log",
+                    isForced: true
+                )
             }
         }
         FileIO.removeIfPresent(savedDirectory + ".upgrade.log")
@@ -66,17 +73,28 @@ package struct AdoptedFiles {
     package func prepareForNode() throws(OperationFailure) -> Findings {
         try withServer { server throws(OperationFailure) in
             let connection: BlockingConnection = try connect(to: server)
-            guard try connection.rows("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
-                throw OperationFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
+            guard try connection.rows("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty
+            else {
+                throw OperationFailure(
+                    "the server has a database named ddbnode, which is reserved for the node; drop or rename it"
+                )
             }
             let findings: Findings = Findings(
-                rootLogins: try connection.textColumn(Self.rootLoginsSQL), orphans: try connection.textColumn(Self.orphansSQL),
-                accounts: try connection.textRows("SELECT User, Host FROM mysql.global_priv WHERE User NOT IN ('', 'root')").map { ($0[0], $0[1]) })
+                rootLogins: try connection.textColumn(Self.rootLoginsSQL),
+                orphans: try connection.textColumn(Self.orphansSQL),
+                accounts: try connection.textRows(
+                    "SELECT User, Host FROM mysql.global_priv WHERE User NOT IN ('', 'root')"
+                ).map { ($0[0], $0[1]) }
+            )
             for table in Self.savedTables {
-                let arguments: [String] = ["--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table]
+                let arguments: [String] = [
+                    "--no-create-info", "--skip-triggers", "--result-file=\(dumpPath(table))", "mysql", table,
+                ]
                 try run(programs.dump, arguments, on: server)
             }
-            let memoryTables: [String] = try Table.all(on: connection).filter { $0.engine == "MEMORY" }.map { $0.database + "." + $0.name }
+            let memoryTables: [String] = try Table.all(on: connection).filter { $0.engine == "MEMORY" }.map {
+                $0.database + "." + $0.name
+            }
             try OperationFailure.catching { () throws(SystemError) in
                 try FileIO.write(Array(memoryTables.joined(separator: "\0").utf8), toFile: memoryTablesPath)
             }
@@ -92,7 +110,8 @@ package struct AdoptedFiles {
             try connection.run("USE mysql")
             for table in Self.savedTables {
                 let dump: [UInt8]?
-                do throws(SystemError) { dump = try FileIO.readAll(dumpPath(table), bytesMax: Self.dumpBytesMax) } catch {
+                do throws(SystemError) { dump = try FileIO.readAll(dumpPath(table), bytesMax: Self.dumpBytesMax) } catch
+                {
                     throw OperationFailure("\(error)")
                 }
                 if let dump { try connection.runScript(Array("DELETE FROM \(table);\n".utf8) + dump) }
@@ -132,7 +151,9 @@ package struct AdoptedFiles {
 
     /// That event's checksum does not cover the flag of a file that is in use.
     private static func endOfFormatDescription(in descriptor: Int32) -> Int? {
-        (try? FileIO.read(descriptor, from: 4, count: EventHeader.byteCount))?.withUnsafeBytes { EventHeader($0) }.map { 4 + $0.eventBytes }
+        (try? FileIO.read(descriptor, from: 4, count: EventHeader.byteCount))?.withUnsafeBytes { EventHeader($0) }.map {
+            4 + $0.eventBytes
+        }
     }
 
     /// - Parameter memoryTables: the node and its server empty these at every start.
@@ -146,10 +167,14 @@ package struct AdoptedFiles {
             let isOwnDDL: Bool =
                 !objects.isEmpty
                 && objects.allSatisfy {
-                    $0.database == "ddbnode" || statement.verb == "truncate" && memoryTables.contains("\($0.database).\($0.table ?? "")")
+                    $0.database == "ddbnode"
+                        || statement.verb == "truncate" && memoryTables.contains("\($0.database).\($0.table ?? "")")
                 }
-            let swapsMemoryTable: Bool = objects.contains { $0.database == "ddbnode" && $0.table == MemoryTableCopy.spare.name }
-            return !isOwnDDL && !swapsMemoryTable && statement.summary != "FLUSH HOSTS" && ![.begin, .commit].contains(statement.kind)
+            let swapsMemoryTable: Bool = objects.contains {
+                $0.database == "ddbnode" && $0.table == MemoryTableCopy.spare.name
+            }
+            return !isOwnDDL && !swapsMemoryTable && statement.summary != "FLUSH HOSTS"
+                && ![.begin, .commit].contains(statement.kind)
         case .queryCompressed, .executeLoadQuery, .incident: return true
         default: return false
         }
@@ -160,9 +185,15 @@ package struct AdoptedFiles {
     /// - Parameter indexes: the paths of files that may be the index of a binlog.
     package func unclosedBinlog(among indexes: [String]) -> (index: String, base: String)? {
         for index in indexes {
-            let names: String = String(decoding: (try? FileIO.readAll(index, bytesMax: Self.dumpBytesMax)) ?? [], as: UTF8.self)
+            let names: String = String(
+                decoding: (try? FileIO.readAll(index, bytesMax: Self.dumpBytesMax)) ?? [],
+                as: UTF8.self
+            )
             guard let last = names.split(separator: "\n").last, let dot = last.lastIndex(of: ".") else { continue }
-            let descriptor: Int32 = open(last.hasPrefix("/") ? String(last) : "\(datadir)/\(last)", O_RDONLY | O_CLOEXEC)
+            let descriptor: Int32 = open(
+                last.hasPrefix("/") ? String(last) : "\(datadir)/\(last)",
+                O_RDONLY | O_CLOEXEC
+            )
             guard descriptor >= 0 else { continue }
             defer { close(descriptor) }
             // The first event's lowest flag says that the file is in use.
@@ -181,10 +212,14 @@ package struct AdoptedFiles {
 
     private func dumpPath(_ table: String) -> String { "\(savedDirectory)/\(table).sql" }
 
-    private func withServer<Value>(adding further: [String] = [], _ body: (ScratchServer) throws(OperationFailure) -> Value) throws(OperationFailure)
+    private func withServer<Value>(
+        adding further: [String] = [],
+        _ body: (ScratchServer) throws(OperationFailure) -> Value
+    ) throws(OperationFailure)
         -> Value
     {
-        let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"] + further
+        let options: [String] =
+            ["--skip-grant-tables", "--innodb-buffer-pool-size=128M", "--max-allowed-packet=1G"] + further
         let server: ScratchServer = try OperationFailure.catching { () throws(MariaDBServerError) in
             try ScratchServer(programs, datadir: datadir, work: savedDirectory, settings: settings, options: options)
         }
@@ -194,14 +229,25 @@ package struct AdoptedFiles {
 
     private func connect(to server: ScratchServer) throws(OperationFailure) -> BlockingConnection {
         try BlockingConnection(
-            .socket(server.socket), name: "the adopted database", user: "root", password: "", timeoutSeconds: UInt32(Self.timeoutSeconds),
-            usesTLS: false)
+            .socket(server.socket),
+            name: "the adopted database",
+            user: "root",
+            password: "",
+            timeoutSeconds: UInt32(Self.timeoutSeconds),
+            usesTLS: false
+        )
     }
 
-    private func run(_ find: () throws(MariaDBServerError) -> String, _ arguments: [String], on server: ScratchServer) throws(OperationFailure) {
+    private func run(_ find: () throws(MariaDBServerError) -> String, _ arguments: [String], on server: ScratchServer)
+        throws(OperationFailure)
+    {
         let program: String = try OperationFailure.catching(find)
         let login: [String] = ["--no-defaults", "--socket=\(server.socket)", "--user=root"]
-        let output: ProcessCommand.Output = ProcessCommand(program, login + arguments).run(timeoutSeconds: Self.timeoutSeconds)
-        guard output.code == 0 else { throw OperationFailure("\(program) failed with exit code \(output.code): \(output.text.suffix(600))") }
+        let output: ProcessCommand.Output = ProcessCommand(program, login + arguments).run(
+            timeoutSeconds: Self.timeoutSeconds
+        )
+        guard output.code == 0 else {
+            throw OperationFailure("\(program) failed with exit code \(output.code): \(output.text.suffix(600))")
+        }
     }
 }

@@ -13,14 +13,23 @@ package struct ArchiveIdentity: Equatable, Sendable {
 
     /// Returns nil if the cluster has never had a repository.
     package init?(on database: BlockingConnection) throws(OperationFailure) {
-        guard let row = try database.textRowsIfPresent("SELECT cluster_id, history FROM ddbnode.backup").first else { return nil }
+        guard let row = try database.textRowsIfPresent("SELECT cluster_id, history FROM ddbnode.backup").first else {
+            return nil
+        }
         self.init(clusterID: row[0], history: row[1])
     }
 
     package func store(on database: BlockingConnection) throws(OperationFailure) {
         try database.run(
-            "CREATE TABLE IF NOT EXISTS ddbnode.backup (id INT PRIMARY KEY, cluster_id VARCHAR(64) NOT NULL, history VARCHAR(64) NOT NULL) ENGINE=InnoDB",
-            "REPLACE INTO ddbnode.backup VALUES (1, \(Quoting.stringLiteral(clusterID)), \(Quoting.stringLiteral(history)))")
+            """
+            CREATE TABLE IF NOT EXISTS ddbnode.backup (id INT PRIMARY KEY, cluster_id VARCHAR(64) NOT NULL, history \
+            VARCHAR(64) NOT NULL) ENGINE=InnoDB
+            """,
+            """
+            REPLACE INTO ddbnode.backup VALUES (1, \(Quoting.stringLiteral(clusterID)), \
+            \(Quoting.stringLiteral(history)))
+            """
+        )
     }
 
     static func forget(on database: BlockingConnection) throws(OperationFailure) {
@@ -45,9 +54,15 @@ package struct KnownLocation {
 
     package func record() throws(OperationFailure) {
         try database.run(
-            "CREATE TABLE IF NOT EXISTS ddbnode.backup_locations (hash CHAR(64) CHARACTER SET ascii PRIMARY KEY) ENGINE=InnoDB",
-            "REPLACE INTO ddbnode.backup_locations VALUES (\(key))")
+            """
+            CREATE TABLE IF NOT EXISTS ddbnode.backup_locations (hash CHAR(64) CHARACTER SET ascii PRIMARY KEY) \
+            ENGINE=InnoDB
+            """,
+            "REPLACE INTO ddbnode.backup_locations VALUES (\(key))"
+        )
     }
 
-    package func forget() throws(OperationFailure) { _ = try database.textRowsIfPresent("DELETE FROM ddbnode.backup_locations WHERE hash = \(key)") }
+    package func forget() throws(OperationFailure) {
+        _ = try database.textRowsIfPresent("DELETE FROM ddbnode.backup_locations WHERE hash = \(key)")
+    }
 }

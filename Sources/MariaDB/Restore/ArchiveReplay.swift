@@ -12,8 +12,9 @@ import SystemIO
 
 /// Replays archived transactions through the server's own replication thread, by giving them to it as its relay log.
 ///
-/// It restarts the server wherever the master's environment or a global variable changed. The server would store the values of a row in
-/// the wrong columns of a table with another shape, so each table is compared with its rows before the server gets them.
+/// It restarts the server wherever the master's environment or a global variable changed. The server would store the
+/// values of a row in the wrong columns of a table with another shape, so each table is compared with its rows before
+/// the server gets them.
 final class ArchiveReplay {
     typealias Launcher = (ServerEnvironment) throws(OperationFailure) -> ReplayServer
 
@@ -48,7 +49,9 @@ final class ArchiveReplay {
     private var remainingSkips: ArraySlice<GTID>
     private var isSkipping: Bool = false
 
-    init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher) throws(OperationFailure) {
+    init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void, launch: @escaping Launcher)
+        throws(OperationFailure)
+    {
         self.plan = plan
         self.work = work
         self.progress = progress
@@ -95,12 +98,15 @@ final class ArchiveReplay {
             try server.connect().run("SET GLOBAL gtid_slave_pos='\(gtid)'")
         case .event(let event):
             let type: EventType? = EventHeader(event)?.type
-            if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) { changesSettings = true }
+            if type == .tableMap, event.dropFirst(Self.tableNameOffset).starts(with: Self.settingsTable) {
+                changesSettings = true
+            }
             if type == .query, !memoryTables.isEmpty, let query = QueryEvent(event) {
                 memoryTables.replayed(
                     try LoggedStatement(query) { sql, collation throws(OperationFailure) in
                         try server.connect().transcoded(sql, collationID: collation)
-                    })
+                    }
+                )
             }
             uncheckedTables.ddlRead(StatementEvent(event)?.schemaScopes ?? [])
             if type == .tableMap, let shape = TableShape(event) { try check(shape) }
@@ -126,7 +132,9 @@ final class ArchiveReplay {
         }
         let connection: BlockingConnection = try server.connect()
         try connection.run("SET SESSION sql_mode=''")
-        guard let difference = shape.difference(from: try connection.textRows(shape.columnsSQL)) else { return uncheckedTables.shapeFitted(shape) }
+        guard let difference = shape.difference(from: try connection.textRows(shape.columnsSQL)) else {
+            return uncheckedTables.shapeFitted(shape)
+        }
         guard plan.skippedTables.contains(table) else {
             // An earlier transaction may fail too, and a restore could then not end before this one.
             try apply()
@@ -136,7 +144,9 @@ final class ArchiveReplay {
     }
 
     private func append(_ event: UnsafeRawBufferPointer, type: EventType?) throws(OperationFailure) {
-        if let replacement = skippedTables.replacement(for: event, type: type) ?? FailedReplacement.drop(replacing: event, checksum: Digests.crc32) {
+        if let replacement = skippedTables.replacement(for: event, type: type)
+            ?? FailedReplacement.drop(replacing: event, checksum: Digests.crc32)
+        {
             replacement.withUnsafeBytes { relayLog.append($0, type: type) }
         } else {
             relayLog.append(event, type: type)
@@ -152,7 +162,10 @@ final class ArchiveReplay {
         let running: ServerSeries? = ServerSeries(version: try server.connect().version)
         if let needed = next.series, let running, needed > running {
             throw OperationFailure(
-                "the transactions after \(reached) come from MariaDB \(needed); restore from a later base backup, or --to-gtid \(reached)"
+                """
+                the transactions after \(reached) come from MariaDB \(needed); restore from a later base backup, or \
+                --to-gtid \(reached)
+                """
             )
         }
         // The log itself says where global variables change.
@@ -186,10 +199,16 @@ final class ArchiveReplay {
         let connection: BlockingConnection = try server.connect()
         // The server creates two relay logs, and the archive replaces the closed one. The host is never contacted,
         // because only the SQL thread starts.
-        try connection.run("CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no", "FLUSH LOCAL RELAY LOGS")
+        try connection.run(
+            "CHANGE MASTER TO MASTER_HOST='archive.invalid', MASTER_USE_GTID=no",
+            "FLUSH LOCAL RELAY LOGS"
+        )
         let first: String = ((try? FileIO.entryNames(in: work)) ?? []).filter { $0.hasPrefix("relay.0") }.min() ?? ""
         try relayLog.move(to: work + "/" + first)
-        try connection.run("CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4", "START SLAVE SQL_THREAD")
+        try connection.run(
+            "CHANGE MASTER TO RELAY_LOG_FILE=\(Quoting.stringLiteral(first)), RELAY_LOG_POS=4",
+            "START SLAVE SQL_THREAD"
+        )
         while try connection.textValue("SELECT MASTER_GTID_WAIT('\(reached)', 1)") != "0" {
             let applied: String = try connection.textValue("SELECT @@gtid_slave_pos")
             let done: Int = Int(clamping: GTID(applied)?.sequence ?? 0) - Int(clamping: plan.base.position.sequence)
@@ -201,7 +220,11 @@ final class ArchiveReplay {
             guard row[11] == "Yes" else {
                 // The thread may have applied more between the two queries.
                 let last: Position = Position(GTID(try connection.textValue("SELECT @@gtid_slave_pos")))
-                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37]).report(in: plan.history, server, keepingLogAt: work + ".log")
+                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37]).report(
+                    in: plan.history,
+                    server,
+                    keepingLogAt: work + ".log"
+                )
             }
             try requireFreeSpace(in: work)
         }
@@ -244,7 +267,9 @@ private struct RelayFile {
     /// Completes the file. The open transaction and later events begin a new one.
     mutating func move(to destination: String) throws(OperationFailure) {
         try write(count: completeBytes - fileBytes)
-        guard rename(path, destination) == 0 else { throw OperationFailure("\(SystemError("rename to " + destination))") }
+        guard rename(path, destination) == 0 else {
+            throw OperationFailure("\(SystemError("rename to " + destination))")
+        }
         fileBytes = 0
         completeBytes = 0
     }
@@ -257,7 +282,9 @@ private struct RelayFile {
     }
 
     private mutating func write(count: Int) throws(OperationFailure) {
-        do throws(SystemError) { try FileIO.write((fileBytes == 0 ? head : []) + buffer[..<count], toFile: path, appending: fileBytes > 0) } catch {
+        do throws(SystemError) {
+            try FileIO.write((fileBytes == 0 ? head : []) + buffer[..<count], toFile: path, appending: fileBytes > 0)
+        } catch {
             throw OperationFailure("the relay log cannot be written: \(error)")
         }
         fileBytes += count

@@ -28,13 +28,17 @@ struct EmptiedTables {
     mutating func replayed(_ statement: LoggedStatement) {
         let effect: LoggedStatement.Effect = statement.effect
         let names: [String] = effect.objects.map { Self.name($0.database, $0.table ?? "") }
-        if statement.verb == "truncate" || effect.verbs == ["drop"] && !statement.objects.isEmpty || effect.verbs == ["create", "drop"] {
+        if statement.verb == "truncate" || effect.verbs == ["drop"] && !statement.objects.isEmpty
+            || effect.verbs == ["create", "drop"]
+        {
             let databases: [String] = effect.objects.filter { $0.table == nil }.map { Self.name($0.database, "") }
             func stays(_ name: String) -> Bool { !names.contains(name) && !databases.contains(where: name.hasPrefix) }
             emptied = emptied.filter(stays)
             return
         }
         guard effect.verbs.contains("rename") else { return }
-        for index in stride(from: 1, to: names.count, by: 2) { if emptied.remove(names[index - 1]) != nil { emptied.insert(names[index]) } }
+        for index in stride(from: 1, to: names.count, by: 2) {
+            if emptied.remove(names[index - 1]) != nil { emptied.insert(names[index]) }
+        }
     }
 }

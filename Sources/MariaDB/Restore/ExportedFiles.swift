@@ -7,29 +7,44 @@ import SystemIO
 /// The work that `ddbnode export` does on a stopped node's database, on a scratch server.
 package struct ExportedFiles {
     private static let ownAccountsSQL: String = """
-        SELECT User, Host FROM mysql.global_priv WHERE LEFT(User, 8) = 'ddbnode_' OR User IN ('import_accounts', 'import_reverse')
+        SELECT User, Host FROM mysql.global_priv WHERE LEFT(User, 8) = 'ddbnode_' OR User IN ('import_accounts', \
+        'import_reverse')
         """
     private static let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M"]
     private static let definersSQL: String = """
-        SELECT definer FROM mysql.event UNION SELECT definer FROM mysql.proc UNION SELECT DEFINER FROM information_schema.TRIGGERS \
-        UNION SELECT DEFINER FROM information_schema.VIEWS
+        SELECT definer FROM mysql.event UNION SELECT definer FROM mysql.proc UNION SELECT DEFINER FROM \
+        information_schema.TRIGGERS UNION SELECT DEFINER FROM information_schema.VIEWS
         """
 
     private let server: ScratchServer
     private let connection: BlockingConnection
 
     /// - Parameter work: a private directory.
-    package init(_ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting]) throws(OperationFailure) {
-        // A master that has lost its quorum kills its database. The binlog decides the commits that were waiting, as on any server.
+    package init(_ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting])
+        throws(OperationFailure)
+    {
+        // A master that has lost its quorum kills its database. The binlog decides the commits that were waiting, as on
+        // any server.
         if FileIO.exists(datadir + "/mariadb.pid") {
             try OperationFailure.catching { () throws(MariaDBServerError) in
                 let binlog: [String] = ["--log-bin=\(datadir)/binlog", "--log-bin-index=\(datadir)/binlog.index"]
-                try ScratchServer(programs, datadir: datadir, work: work, settings: settings, options: Self.options + binlog).stop()
+                try ScratchServer(
+                    programs,
+                    datadir: datadir,
+                    work: work,
+                    settings: settings,
+                    options: Self.options + binlog
+                ).stop()
             }
         }
         server = try OperationFailure.catching { () throws(MariaDBServerError) in
             try ScratchServer(
-                programs, datadir: datadir, work: work, settings: settings, options: Self.options)
+                programs,
+                datadir: datadir,
+                work: work,
+                settings: settings,
+                options: Self.options
+            )
         }
         connection = try .forLoading(socket: server.socket, name: "the node's database", user: "root", password: "")
     }
@@ -49,17 +64,21 @@ package struct ExportedFiles {
         try !connection.rows("SELECT 1 FROM mysql.user WHERE ssl_type <> '' LIMIT 1").isEmpty
     }
 
-    /// Returns the values that `SET GLOBAL` has given the cluster, in their order, and then the character set and the collation that result.
+    /// Returns the values that `SET GLOBAL` has given the cluster, in their order, and then the character set and the
+    /// collation that result.
     package func globals() throws(OperationFailure) -> [(name: String, value: String)] {
         let known: [String: String] = try connection.variables()
         let stored: [(name: String, value: String)] = try connection.storedSettings().filter { known[$0.name] != nil }
         let pair: [String] = ["character_set_server", "collation_server"]
-        for (name, value) in stored where pair.contains(name) { try connection.run("SET GLOBAL \(name) = \(Quoting.stringLiteral(value))") }
+        for (name, value) in stored where pair.contains(name) {
+            try connection.run("SET GLOBAL \(name) = \(Quoting.stringLiteral(value))")
+        }
         let values: [String: String] = try connection.variables()
         return stored.filter { !pair.contains($0.name) } + pair.map { ($0, values[$0] ?? "") }
     }
 
-    /// Removes the node's accounts and its database, and stops the server. It can be repeated. Returns the accounts that stay as definers.
+    /// Removes the node's accounts and its database, and stops the server. It can be repeated. Returns the accounts
+    /// that stay as definers.
     package func removeNode() throws(OperationFailure) -> [String] {
         let definers: Set<String> = Set(try connection.textColumn(Self.definersSQL))
         let accounts: [[String]] = try connection.textRows(Self.ownAccountsSQL)
@@ -68,18 +87,32 @@ package struct ExportedFiles {
             $0.map { Quoting.stringLiteral($0) }
         }) {
             try connection.run(
-                "UPDATE mysql.event SET status = 'ENABLED', modified = modified WHERE status = 'SLAVESIDE_DISABLED' AND db = \(event[0]) AND name = \(event[1])"
+                """
+                UPDATE mysql.event SET status = 'ENABLED', modified = modified WHERE status = 'SLAVESIDE_DISABLED' AND \
+                db = \(event[0]) AND name = \(event[1])
+                """
             )
         }
         // A role would otherwise have no administrator.
         try connection.run(
-            "REPLACE INTO mysql.roles_mapping SELECT 'localhost', 'root', Role, 'Y' FROM mysql.roles_mapping WHERE LEFT(User, 8) = 'ddbnode_' AND Admin_option = 'Y'",
-            "DELETE FROM mysql.columns_priv WHERE Db = 'ddbnode'", "DELETE FROM mysql.tables_priv WHERE Db = 'ddbnode'",
-            "DELETE FROM mysql.db WHERE Db = 'ddbnode'", "DELETE FROM mysql.procs_priv WHERE Db = 'ddbnode'",
-            "DELETE FROM mysql.proc WHERE db = 'sys' AND LEFT(name, 8) = 'ddbnode_'", "DELETE FROM mysql.gtid_slave_pos", "FLUSH PRIVILEGES")
+            """
+            REPLACE INTO mysql.roles_mapping SELECT 'localhost', 'root', Role, 'Y' FROM mysql.roles_mapping WHERE \
+            LEFT(User, 8) = 'ddbnode_' AND Admin_option = 'Y'
+            """,
+            "DELETE FROM mysql.columns_priv WHERE Db = 'ddbnode'",
+            "DELETE FROM mysql.tables_priv WHERE Db = 'ddbnode'",
+            "DELETE FROM mysql.db WHERE Db = 'ddbnode'",
+            "DELETE FROM mysql.procs_priv WHERE Db = 'ddbnode'",
+            "DELETE FROM mysql.proc WHERE db = 'sys' AND LEFT(name, 8) = 'ddbnode_'",
+            "DELETE FROM mysql.gtid_slave_pos",
+            "FLUSH PRIVILEGES"
+        )
         for account in accounts {
             let name: String = account.map(Quoting.identifier).joined(separator: "@")
-            try connection.run(definers.contains(account.joined(separator: "@")) ? "ALTER USER \(name) ACCOUNT LOCK" : "DROP USER \(name)")
+            try connection.run(
+                definers.contains(account.joined(separator: "@"))
+                    ? "ALTER USER \(name) ACCOUNT LOCK" : "DROP USER \(name)"
+            )
         }
         try connection.run("DROP DATABASE IF EXISTS ddbnode")
         try stop()

@@ -24,33 +24,50 @@ struct NewHistory {
     init(_ restored: RestoredDatabase) throws(OperationFailure) {
         let connection: BlockingConnection = try restored.connect()
         try ArchiveIdentity.forget(on: connection)
-        try ArchiveIdentity(clusterID: restored.plan.history.repository.clusterID, history: History.makeID()).store(on: connection)
+        try ArchiveIdentity(clusterID: restored.plan.history.repository.clusterID, history: History.makeID()).store(
+            on: connection
+        )
         var notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
         if case let skipped = restored.plan.skipped.map(\.description), !skipped.isEmpty {
-            notes.append("The data lacks the changes of these skipped transactions: \(skipped.joined(separator: ", ")).")
+            notes.append(
+                "The data lacks the changes of these skipped transactions: \(skipped.joined(separator: ", "))."
+            )
         }
         if case let count = try connection.rows("XA RECOVER").count, count > 0 {
-            notes.append("Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER lists them.")
+            notes.append(
+                """
+                Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER \
+                lists them.
+                """
+            )
         }
-        self.notes = notes + restored.skippedTables.notes + restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
+        self.notes =
+            notes + restored.skippedTables.notes
+            + restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
         try connection.run("SET GLOBAL gtid_slave_pos=''")
         let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
         hasAdministrator = accounts.contains { $0[2] == "Y" }
         users = accounts.filter { $0[1] == "%" }.map { $0[0] }
         let isRecorded: Bool = try !connection.textRowsIfPresent(RecordedConfiguration.selectSQL).isEmpty
         let rows: [BlockingConnection.Row] = isRecorded ? try connection.rows(RecordedConfiguration.selectSQL) : []
-        configuration = RecordedConfiguration.configuration(rows: rows.map { $0.map { $0.map { String(decoding: $0, as: UTF8.self) } } })
+        configuration = RecordedConfiguration.configuration(
+            rows: rows.map { $0.map { $0.map { String(decoding: $0, as: UTF8.self) } } }
+        )
         try restored.stop()
     }
 
     /// The import's source still has the accident in its binlog, and may serve the application by now.
     private static func endImport(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
-        let stored: String? = try connection.textRowsIfPresent("SELECT value FROM ddbnode.import WHERE name = 'phase'").first?.first
+        let stored: String? = try connection.textRowsIfPresent("SELECT value FROM ddbnode.import WHERE name = 'phase'")
+            .first?.first
         guard let phase = stored.flatMap(ImportPhase.init), phase.isActive else { return [] }
         try connection.run("DELETE FROM ddbnode.import")
         let isPartial: Bool = phase == .copying || phase == .aborting
         return [
-            "An import was in its phase \(phase.rawValue) at that moment. It has been ended, so the node will not contact its source."
+            """
+            An import was in its phase \(phase.rawValue) at that moment. It has been ended, so the node will not \
+            contact its source.
+            """
                 + (isPartial ? " The imported tables are incomplete." : "")
         ]
     }
@@ -58,18 +75,24 @@ struct NewHistory {
     /// The server would at once run a one-time event whose time has passed, although it may have been the accident.
     private static func prepareEvents(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
         let recorded: [[String]] = try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled")
-        let enabled: [[String]] = try connection.textRows("SELECT db, name, status, execute_at <= UTC_TIMESTAMP() FROM mysql.event").filter {
+        let enabled: [[String]] = try connection.textRows(
+            "SELECT db, name, status, execute_at <= UTC_TIMESTAMP() FROM mysql.event"
+        ).filter {
             $0[2] == "ENABLED" || recorded.contains(Array($0.prefix(2)))
         }
         let overdue: [[String]] = enabled.filter { $0[3] == "1" }
         for event in overdue {
-            let condition: String = "db = \(Quoting.stringLiteral(event[0])) AND name = \(Quoting.stringLiteral(event[1]))"
+            let condition: String =
+                "db = \(Quoting.stringLiteral(event[0])) AND name = \(Quoting.stringLiteral(event[1]))"
             try connection.run("UPDATE mysql.event SET status = 'DISABLED', modified = modified WHERE \(condition)")
             _ = try connection.textRowsIfPresent("UPDATE ddbnode.events SET enabled = FALSE WHERE \(condition)")
         }
         // A new master restores the status of the events that it has not changed itself.
         try connection.run("UPDATE mysql.event SET originator = 0, modified = modified")
-        let names: String = overdue.prefix(20).map { "\($0[0]).\($0[1])" }.joined(separator: ", ") + (overdue.count > 20 ? " and others" : "")
-        return overdue.isEmpty ? [] : ["These one-time events were due after that moment, and are now disabled: \(names)."]
+        let names: String =
+            overdue.prefix(20).map { "\($0[0]).\($0[1])" }.joined(separator: ", ")
+            + (overdue.count > 20 ? " and others" : "")
+        return overdue.isEmpty
+            ? [] : ["These one-time events were due after that moment, and are now disabled: \(names)."]
     }
 }

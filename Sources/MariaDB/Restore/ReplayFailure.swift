@@ -18,30 +18,42 @@ struct ReplayFailure {
     let message: String
 
     /// Explains why a transaction's rows are not given to the server.
-    static func misfit(of table: QualifiedName, _ difference: String, in gtid: GTID, at time: Moment) -> OperationFailure {
+    static func misfit(of table: QualifiedName, _ difference: String, in gtid: GTID, at time: Moment)
+        -> OperationFailure
+    {
         let isPlain: Bool = (table.database + table.table).allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }
         let escaped: String = table.quoted.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
         let argument: String = isPlain ? table.description : "'\(escaped)'"
         return OperationFailure(
-            "the transaction \(gtid) of \(time.text) cannot be replayed: \(difference). The table's definition was changed without the log. "
-                + "A restore ends before that transaction with --before-gtid \(gtid), or restores everything but that table's later rows "
-                + "with --skip-table \(argument). A new base backup makes later moments restorable")
+            """
+            the transaction \(gtid) of \(time.text) cannot be replayed: \(difference). The table's definition was \
+            changed without the log. A restore ends before that transaction with --before-gtid \(gtid), or restores \
+            everything but that table's later rows with --skip-table \(argument). A new base backup makes later \
+            moments restorable
+            """
+        )
     }
 
     func report(in history: History, _ server: ReplayServer, keepingLogAt path: String) -> OperationFailure {
         let hasLog: Bool = chmod(server.logPath, 0o600) == 0 && rename(server.logPath, path) == 0
         let text: String = ServerMessageRedactor.withoutValues(message)
         let cause: String =
-            "error \(errorNumber): \(text)\(text.hasSuffix(".") ? "" : ".")" + (hasLog ? " The server's whole message is in \(path)." : "")
+            "error \(errorNumber): \(text)\(text.hasSuffix(".") ? "" : ".")"
+            + (hasLog ? " The server's whole message is in \(path)." : "")
         guard let (gtid, time, changes) = try? transaction(in: history, server) else {
             return OperationFailure("the transaction after \(after) cannot be replayed: \(cause)")
         }
         return OperationFailure(
             "the transaction \(gtid) of \(time.text) (\(changes.joined(separator: ", "))) cannot be replayed: \(cause) "
-                + "A restore ends before it with --before-gtid \(gtid), or continues without it with --skip-gtid \(gtid)")
+                + """
+                A restore ends before it with --before-gtid \(gtid), or continues without it with --skip-gtid \(gtid)
+                """
+        )
     }
 
-    private func transaction(in history: History, _ server: ReplayServer) throws(OperationFailure) -> (gtid: GTID, time: Moment, changes: [String])? {
+    private func transaction(in history: History, _ server: ReplayServer) throws(OperationFailure) -> (
+        gtid: GTID, time: Moment, changes: [String]
+    )? {
         var reader: ArchiveReader = ArchiveReader(history, after: after)
         var start: (gtid: GTID, time: Moment)?
         var changes: [String] = []
@@ -58,11 +70,15 @@ struct ReplayFailure {
         return start.map { ($0.gtid, $0.time, changes) }
     }
 
-    private static func change(in event: UnsafeRawBufferPointer, _ server: ReplayServer) throws(OperationFailure) -> String? {
+    private static func change(in event: UnsafeRawBufferPointer, _ server: ReplayServer) throws(OperationFailure)
+        -> String?
+    {
         let type: EventType? = EventHeader(event)?.type
         if type == .tableMap { return TableMap(event).map { "rows of \($0.name.database).\($0.name.table)" } }
         guard type == .query, let query = QueryEvent(event) else { return nil }
-        return try LoggedStatement(query) { sql, collation throws(OperationFailure) in try server.connect().transcoded(sql, collationID: collation) }
-            .title
+        return try LoggedStatement(query) { sql, collation throws(OperationFailure) in
+            try server.connect().transcoded(sql, collationID: collation)
+        }
+        .title
     }
 }

@@ -27,7 +27,9 @@ package final class RestoredDatabase {
     ///   - work: an absolute path. The directory is replaced if it exists. A replay that stops leaves the server's
     ///     log at this path with the suffix `.log`.
     ///   - machine: this machine's settings, which name the server's program and can supply secret options.
-    package init(_ plan: RestorePlan, work: String, machine: DatabaseSettings, progress: @escaping (String) -> Void) throws(OperationFailure) {
+    package init(_ plan: RestorePlan, work: String, machine: DatabaseSettings, progress: @escaping (String) -> Void)
+        throws(OperationFailure)
+    {
         self.plan = plan
         self.work = work
         self.progress = progress
@@ -47,18 +49,23 @@ package final class RestoredDatabase {
         func revealed(_ environment: ServerEnvironment) -> ServerEnvironment {
             var complete: ServerEnvironment = environment
             for name in environment.secretOptionNames {
-                if let value = secrets[name] ?? secrets[String(name.trimmingPrefix("loose_"))] { complete.reveal(name, value: value) }
+                if let value = secrets[name] ?? secrets[String(name.trimmingPrefix("loose_"))] {
+                    complete.reveal(name, value: value)
+                }
             }
             return complete
         }
-        let replay: ArchiveReplay = try ArchiveReplay(plan, work: work, progress: progress) { [datadir] environment throws(OperationFailure) in
+        let replay: ArchiveReplay = try ArchiveReplay(plan, work: work, progress: progress) {
+            [datadir] environment throws(OperationFailure) in
             try ReplayServer(programs, datadir: datadir, work: work, revealed(environment))
         }
         try replay.run(&reader)
         server = replay.server
         position = replay.reached
         skippedTables = replay.skippedTables
-        if !replay.memoryTables.isEmpty { incompleteTables = replay.memoryTables.converted(among: try Table.all(on: replay.server.connect())) }
+        if !replay.memoryTables.isEmpty {
+            incompleteTables = replay.memoryTables.converted(among: try Table.all(on: replay.server.connect()))
+        }
         time = replay.time ?? time
         environment = revealed(replay.environment)
     }
@@ -78,11 +85,16 @@ package final class RestoredDatabase {
 
     /// A newer server upgrades the files, and replays the log as an upgraded slave does.
     private static func requireSeries(of base: History.Base, _ programs: MariaDBPrograms) throws(OperationFailure) {
-        guard let needed = base.filesSeries.flatMap({ ServerSeries(version: $0) }), let installed = programs.series(), needed > installed else {
+        guard let needed = base.filesSeries.flatMap({ ServerSeries(version: $0) }), let installed = programs.series(),
+            needed > installed
+        else {
             return
         }
         throw OperationFailure(
-            "the backup needs MariaDB \(needed) or later, and this machine has \(installed); install that series, or name its mariadbd in DDBNODE_DATABASE_PROGRAM"
+            """
+            the backup needs MariaDB \(needed) or later, and this machine has \(installed); install that series, or \
+            name its mariadbd in DDBNODE_DATABASE_PROGRAM
+            """
         )
     }
 
@@ -106,17 +118,24 @@ package final class RestoredDatabase {
         }
         try Self.unpacking { () throws(MariaDBServerError) in try unpacker.finishStream() }
         progress("preparing the base backup")
-        try Self.unpacking(advice: "; it needs the backup's MariaDB series") { () throws(MariaDBServerError) in try unpacker.prepare() }
+        try Self.unpacking(advice: "; it needs the backup's MariaDB series") { () throws(MariaDBServerError) in
+            try unpacker.prepare()
+        }
         try Self.unpacking { () throws(MariaDBServerError) in try BackupUnpacker.removeSourceServerFiles(in: datadir) }
         return unpacker.storedOptions
     }
 
     /// Runs a step of the unpacker, whose own message would speak of a snapshot.
-    @discardableResult private static func unpacking<Value>(advice: String = "", _ step: () throws(MariaDBServerError) -> Value)
+    @discardableResult private static func unpacking<Value>(
+        advice: String = "",
+        _ step: () throws(MariaDBServerError) -> Value
+    )
         throws(OperationFailure) -> Value
     {
         do throws(MariaDBServerError) { return try step() } catch {
-            guard case .snapshotFailed(let program, _, let lines) = error else { throw OperationFailure(error.description) }
+            guard case .snapshotFailed(let program, _, let lines) = error else {
+                throw OperationFailure(error.description)
+            }
             throw OperationFailure("\(program) failed\(advice): \(lines.suffix(4).joined(separator: " | "))")
         }
     }
@@ -134,7 +153,9 @@ package final class RestoredDatabase {
             var reader: ArchiveReader = ArchiveReader(plan.history, after: oldest.position)
             var environments: Set<String> = []
             _ = try reader.read { item throws(OperationFailure) in
-                if case .environment(let id) = item, environments.insert(id).inserted { _ = try plan.history.environment(id) }
+                if case .environment(let id) = item, environments.insert(id).inserted {
+                    _ = try plan.history.environment(id)
+                }
                 return if case .begin(let gtid, _) = item { Position(gtid) <= plan.base.position } else { true }
             }
         }

@@ -33,9 +33,13 @@ package struct RestoredDirectory {
     package var repositoryKeys: [String: String] { Fields.group("key.", in: fields) }
 
     /// The cluster's values at the restored moment. See `RecordedConfiguration`.
-    package var configuration: ClusterConfiguration { JSON.decode((fields["configuration"] ?? "").utf8) ?? ClusterConfiguration() }
+    package var configuration: ClusterConfiguration {
+        JSON.decode((fields["configuration"] ?? "").utf8) ?? ClusterConfiguration()
+    }
 
-    package func hasAccount(_ user: String) -> Bool { CommandMessage.decode(fields["users"] ?? "")?.first?.contains(user) == true }
+    package func hasAccount(_ user: String) -> Bool {
+        CommandMessage.decode(fields["users"] ?? "")?.first?.contains(user) == true
+    }
 
     /// Whether a restore by this plan would give the same data.
     package func isResult(of plan: RestorePlan) -> Bool { fields["plan"] == Self.summary(plan) }
@@ -56,7 +60,9 @@ package struct RestoredDirectory {
     ///
     /// - Parameter others: the names of further files that it may have.
     package init?(at path: String, allowing others: [String]) {
-        let names: Set<String> = Set((try? FileIO.entryNames(in: path)) ?? []).subtracting(others + ["lost+found", StartFiles.restoring])
+        let names: Set<String> = Set((try? FileIO.entryNames(in: path)) ?? []).subtracting(
+            others + ["lost+found", StartFiles.restoring]
+        )
         guard names == ["mariadb", StartFiles.restored],
             let bytes = try? FileIO.readAll(path + "/" + StartFiles.restored, bytesMax: Self.recordBytesMax)
         else { return nil }
@@ -64,32 +70,50 @@ package struct RestoredDirectory {
         fields = Fields.decode(bytes)
     }
 
-    /// Restores into an empty directory. If the repository is in a bucket, a failure leaves what has been downloaded, and
-    /// the next attempt uses that.
+    /// Restores into an empty directory. If the repository is in a bucket, a failure leaves what has been downloaded,
+    /// and the next attempt uses that.
     ///
     /// - Parameter repositoryKeys: they are only recorded.
     package init(
-        restoring plan: RestorePlan, into path: String, repositoryKeys: [String: String], machine: DatabaseSettings,
+        restoring plan: RestorePlan,
+        into path: String,
+        repositoryKeys: [String: String],
+        machine: DatabaseSettings,
         progress: @escaping (String) -> Void
     ) throws(OperationFailure) {
         let lock: Int32 = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { close(lock) }
-        guard flock(lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK else { throw OperationFailure("another restore is running in \(path)") }
-        guard ((try? FileIO.entryNames(in: path)) ?? []).allSatisfy(["lost+found", StartFiles.restoring, StartFiles.restored].contains) else {
+        guard flock(lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK else {
+            throw OperationFailure("another restore is running in \(path)")
+        }
+        guard
+            ((try? FileIO.entryNames(in: path)) ?? []).allSatisfy(
+                ["lost+found", StartFiles.restoring, StartFiles.restored].contains
+            )
+        else {
             throw OperationFailure("\(path) is not empty, and nothing was changed; give another directory with --data")
         }
         let work: String = path + "/" + StartFiles.restoring
         let downloads: String = work + "/downloads"
         var plan: RestorePlan = plan
         if plan.history.repository.location.hasPrefix("s3://") {
-            try OperationFailure.catching { () throws(SystemError) in try FileIO.createDirectories(downloads, mode: 0o700) }
+            try OperationFailure.catching { () throws(SystemError) in
+                try FileIO.createDirectories(downloads, mode: 0o700)
+            }
             // The database comes first, and it can grow while it is replayed.
-            plan.history.keepDownloads(in: DownloadCache(directory: downloads, reserveBytes: plan.base.bytes + (3 << 30)))
+            plan.history.keepDownloads(
+                in: DownloadCache(directory: downloads, reserveBytes: plan.base.bytes + (3 << 30))
+            )
         }
         self.path = path
         fields = Fields.prefixed("key.", repositoryKeys)
         do throws(OperationFailure) {
-            let restored: RestoredDatabase = try RestoredDatabase(plan, work: work + "/replay", machine: machine, progress: progress)
+            let restored: RestoredDatabase = try RestoredDatabase(
+                plan,
+                work: work + "/replay",
+                machine: machine,
+                progress: progress
+            )
             // The final sync would write them to the disk.
             try? FileTree.remove(downloads)
             try install(restored)
@@ -119,7 +143,9 @@ package struct RestoredDirectory {
         try writeRecord()
         let descriptor: Int32 = open(path, O_RDONLY | O_CLOEXEC)
         defer { close(descriptor) }
-        guard ddb_sync_filesystem(descriptor) == 0, rename(restored.datadir, path + "/mariadb") == 0, fsync(descriptor) == 0 else {
+        guard ddb_sync_filesystem(descriptor) == 0, rename(restored.datadir, path + "/mariadb") == 0,
+            fsync(descriptor) == 0
+        else {
             throw OperationFailure("\(SystemError("rename to \(path)/mariadb"))")
         }
     }
@@ -128,7 +154,9 @@ package struct RestoredDirectory {
         let draft: String = "\(path)/\(StartFiles.restoring)/record"
         try OperationFailure.catching { () throws(SystemError) in
             try FileIO.write(Fields.encode(fields), toFile: draft)
-            guard chmod(draft, 0o600) == 0, rename(draft, path + "/" + StartFiles.restored) == 0 else { throw SystemError("rename \(draft)") }
+            guard chmod(draft, 0o600) == 0, rename(draft, path + "/" + StartFiles.restored) == 0 else {
+                throw SystemError("rename \(draft)")
+            }
         }
     }
 
@@ -143,21 +171,31 @@ package struct RestoredDirectory {
     }
 
     /// Creates an account from a password's hash, which the restored cluster's password validation may not allow later.
-    package func addAccount(_ user: String, by statements: [String], machine: DatabaseSettings) throws(OperationFailure) {
+    package func addAccount(_ user: String, by statements: [String], machine: DatabaseSettings) throws(OperationFailure)
+    {
         try withServer(machine) { connection throws(OperationFailure) in
             // An interrupted command may have created it with another password.
-            try connection.run("SET GLOBAL strict_password_validation = 0", "DROP USER IF EXISTS \(Quoting.identifier(user))@'%'")
+            try connection.run(
+                "SET GLOBAL strict_password_validation = 0",
+                "DROP USER IF EXISTS \(Quoting.identifier(user))@'%'"
+            )
             for sql in statements { try connection.run(sql) }
         }
     }
 
-    private func withServer(_ machine: DatabaseSettings, _ body: (BlockingConnection) throws(OperationFailure) -> Void) throws(OperationFailure) {
+    private func withServer(_ machine: DatabaseSettings, _ body: (BlockingConnection) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
         let work: String = path + "/" + StartFiles.restoring
         try? FileTree.remove(work)
         try OperationFailure.catching { () throws(SystemError) in try FileIO.createDirectories(work, mode: 0o700) }
         defer { try? FileTree.remove(work) }
         let server: ReplayServer = try ReplayServer(
-            MariaDBPrograms(server: machine.serverProgramPath), datadir: path + "/mariadb", work: work, environment)
+            MariaDBPrograms(server: machine.serverProgramPath),
+            datadir: path + "/mariadb",
+            work: work,
+            environment
+        )
         try body(try server.connect())
         try server.stop()
     }

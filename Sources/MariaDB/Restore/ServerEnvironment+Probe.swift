@@ -9,14 +9,18 @@ extension ServerEnvironment {
     private static let zoneBytesMax: Int = 256 << 10
     /// These options place files outside the data directory, where a restore puts none.
     private static let pathOptions: [String] = [
-        "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path", "log_tc", "log_ddl_recovery",
+        "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path", "log_tc",
+        "log_ddl_recovery",
     ]
 
     /// The zone that a server gets from this process. It is read once, because a running server keeps its zone.
     package static let systemTimeZone: TimeZone = {
         let value: String = String((ProcessEnvironment.all["TZ"] ?? "/etc/localtime").trimmingPrefix(":"))
-        let path: String = value.hasPrefix("/") ? value : (ProcessEnvironment.all["TZDIR"] ?? "/usr/share/zoneinfo") + "/" + value
-        if let rules = try? FileIO.readAll(path, bytesMax: zoneBytesMax), rules.starts(with: "TZif".utf8) { return .rules(rules) }
+        let path: String =
+            value.hasPrefix("/") ? value : (ProcessEnvironment.all["TZDIR"] ?? "/usr/share/zoneinfo") + "/" + value
+        if let rules = try? FileIO.readAll(path, bytesMax: zoneBytesMax), rules.starts(with: "TZif".utf8) {
+            return .rules(rules)
+        }
         return .variable(value.isEmpty || value.hasPrefix("/") ? "UTC0" : value)
     }()
 
@@ -33,21 +37,33 @@ extension ServerEnvironment {
 
     /// The options for a server whose files are all in its data directory.
     package var relocatedOptions: [String: String] {
-        var relocated: [String: String] = options.filter { name, _ in !Self.pathOptions.contains(String(name.trimmingPrefix("loose_"))) }
-        for (name, value) in relocated where name.hasSuffix("data_file_path") { relocated[name] = value.replacing(/[^;]*\//, with: "") }
+        var relocated: [String: String] = options.filter { name, _ in
+            !Self.pathOptions.contains(String(name.trimmingPrefix("loose_")))
+        }
+        for (name, value) in relocated where name.hasSuffix("data_file_path") {
+            relocated[name] = value.replacing(/[^;]*\//, with: "")
+        }
         return relocated
     }
 }
 
 extension BlockingConnection {
     func pluginLibraries() throws(OperationFailure) -> [String] {
-        Set(try textColumn("SELECT PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL AND PLUGIN_STATUS = 'ACTIVE'"))
-            .sorted()
+        Set(
+            try textColumn(
+                """
+                SELECT PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_LIBRARY IS NOT NULL AND \
+                PLUGIN_STATUS = 'ACTIVE'
+                """
+            )
+        )
+        .sorted()
     }
 
     /// Returns the global variables in the order in which they apply.
     func storedSettings() throws(OperationFailure) -> [(name: String, value: String)] {
-        try textRowsIfPresent("SELECT name, value FROM ddbnode.settings WHERE value IS NOT NULL ORDER BY sequence").map { ($0[0], $0[1]) }
+        try textRowsIfPresent("SELECT name, value FROM ddbnode.settings WHERE value IS NOT NULL ORDER BY sequence").map
+        { ($0[0], $0[1]) }
     }
 
     /// Returns the global variables that can change what a replayed statement does.

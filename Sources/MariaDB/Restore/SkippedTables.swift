@@ -5,7 +5,8 @@ import Digests
 
 /// The tables whose rows a replay leaves out, each from the first transaction on in which they do not fit the table.
 ///
-/// Their table maps get the name of a database that the server ignores. A filter on the table itself would also drop its DDL and its earlier rows.
+/// Their table maps get the name of a database that the server ignores. A filter on the table itself would also drop
+/// its DDL and its earlier rows.
 struct SkippedTables {
     static let filterSQL: String = "SET GLOBAL replicate_ignore_db = '\(ignoredDatabase)'"
 
@@ -13,14 +14,18 @@ struct SkippedTables {
     private static let lengthOffset: Int = 9
     private static let rowFlagsOffset: Int = EventHeader.byteCount + 6, nameOffset: Int = EventHeader.byteCount + 8
     private static let noForeignKeyChecksFlag: UInt8 = 0x02
-    private static let insertTypes: [EventType] = [.writeRowsV1, .writeRowsV2, .writeRowsCompressedV1, .writeRowsCompressedV2]
+    private static let insertTypes: [EventType] = [
+        .writeRowsV1, .writeRowsV2, .writeRowsCompressedV1, .writeRowsCompressedV2,
+    ]
 
     /// The first transaction that each table lacks.
     private(set) var since: [QualifiedName: GTID] = [:]
 
     /// One sentence for each table.
     var notes: [String] {
-        since.map { "The table \($0) lacks its row changes from \($1) on, and other tables lack the cascades of those changes." }.sorted()
+        since.map {
+            "The table \($0) lacks its row changes from \($1) on, and other tables lack the cascades of those changes."
+        }.sorted()
     }
 
     func contains(_ table: QualifiedName) -> Bool { since[table] != nil }
@@ -36,7 +41,9 @@ struct SkippedTables {
             bytes[Self.rowFlagsOffset] |= Self.noForeignKeyChecksFlag
             return Self.sealed(bytes)
         }
-        guard type == .tableMap, let name = TableMap(event)?.name, contains(QualifiedName(database: name.database, table: name.table)) else {
+        guard type == .tableMap, let name = TableMap(event)?.name,
+            contains(QualifiedName(database: name.database, table: name.table))
+        else {
             return nil
         }
         var bytes: [UInt8] = Array(event.dropLast(checksumBytes))

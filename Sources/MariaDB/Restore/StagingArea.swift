@@ -2,7 +2,8 @@ import AdminAPI
 import BlockingClient
 import ClusterModel
 
-/// The tables and sequences of a restore, which keep temporary names in their live database until one RENAME publishes them all.
+/// The tables and sequences of a restore, which keep temporary names in their live database until one RENAME publishes
+/// them all.
 ///
 /// They cannot wait in another database, because MariaDB does not move a table that has triggers.
 struct StagingArea {
@@ -20,21 +21,26 @@ struct StagingArea {
 
     init(in database: String) { self.database = database }
 
-    static func isTemporary(_ name: String) -> Bool { name.hasPrefix(mark) && name.dropFirst(mark.count).wholeMatch(of: /(_\d+)?/) != nil }
+    static func isTemporary(_ name: String) -> Bool {
+        name.hasPrefix(mark) && name.dropFirst(mark.count).wholeMatch(of: /(_\d+)?/) != nil
+    }
 
     /// Returns the names of the tables and sequences that an unfinished restore has left.
     static func leftovers(in database: String, on server: BlockingConnection) throws(OperationFailure) -> Set<String> {
         let rows: [[String]] = try server.textRows(
             """
-            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE = 'SEQUENCE' AND TABLE_COMMENT = '\(mark)' FROM information_schema.TABLES \
-            WHERE TABLE_SCHEMA = \(Quoting.stringLiteral(database)) AND TABLE_TYPE <> 'VIEW'
-            """)
+            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE = 'SEQUENCE' AND TABLE_COMMENT = '\(mark)' FROM \
+            information_schema.TABLES WHERE TABLE_SCHEMA = \(Quoting.stringLiteral(database)) AND TABLE_TYPE <> 'VIEW'
+            """
+        )
         return Set(rows.filter { $0[0] == database && (isTemporary($0[1]) || $0[2] == "1") }.map { $0[1] })
     }
 
     /// The connection must not check foreign keys.
     func dropLeftovers(on live: BlockingConnection) throws(OperationFailure) {
-        for name in try Self.leftovers(in: database, on: live).sorted() { try live.run("DROP TABLE \(qualified(name).quoted)") }
+        for name in try Self.leftovers(in: database, on: live).sorted() {
+            try live.run("DROP TABLE \(qualified(name).quoted)")
+        }
     }
 
     /// Returns the temporary name of a table or a sequence that has been added.
@@ -47,7 +53,8 @@ struct StagingArea {
         return temporary
     }
 
-    /// A column's default needs its sequence under the final name. Until the publication, that is a sequence that has run out.
+    /// A column's default needs its sequence under the final name. Until the publication, that is a sequence that has
+    /// run out.
     mutating func addPlaceholder(forSequence name: String, on live: BlockingConnection) throws(OperationFailure) {
         let temporary: String = makeName().quoted
         try live.run("CREATE SEQUENCE \(temporary) START 1 MINVALUE 1 MAXVALUE 2 NOCACHE COMMENT='\(Self.mark)'")
@@ -57,7 +64,8 @@ struct StagingArea {
         placeholders.append(qualified(name))
     }
 
-    /// The statement fails as a whole if a client has taken one of the names. It leaves the placeholders under temporary names.
+    /// The statement fails as a whole if a client has taken one of the names. It leaves the placeholders under
+    /// temporary names.
     mutating func publish(on live: BlockingConnection) throws(OperationFailure) {
         var moves: [String] = []
         for placeholder in placeholders { moves.append("\(placeholder.quoted) TO \(makeName().quoted)") }
@@ -69,7 +77,8 @@ struct StagingArea {
 
     /// Makes sure that no publication follows. Returns false if it has happened.
     ///
-    /// An error of the RENAME proves nothing, and the statement may even still run. Only one of the two can find the table that is dropped here.
+    /// An error of the RENAME proves nothing, and the statement may even still run. Only one of the two can find the
+    /// table that is dropped here.
     func withdraw(on live: BlockingConnection) throws(OperationFailure) -> Bool {
         let unknownTableNumber: UInt32 = 1051
         guard phase == .renaming, let staged = temporaryNames.values.first else { return phase == .staging }

@@ -1,7 +1,8 @@
 import BinlogFormat
 import SchemaCatalog
 
-/// Decides which table maps of a replay must be compared with their tables, and whether the server has applied the DDL that precedes them.
+/// Decides which table maps of a replay must be compared with their tables, and whether the server has applied the DDL
+/// that precedes them.
 struct UncheckedTables {
     enum Step: Equatable {
         case accept
@@ -23,7 +24,11 @@ struct UncheckedTables {
 
     mutating func ddlRead(_ scopes: [SchemaScope]) {
         for scope in scopes where scope.kind == .tables {
-            let folded: SchemaScope = SchemaScope(.tables, database: scope.database?.lowercased(), name: scope.name?.lowercased())
+            let folded: SchemaScope = SchemaScope(
+                .tables,
+                database: scope.database?.lowercased(),
+                name: scope.name?.lowercased()
+            )
             current.append(folded)
             if let database = folded.database, let table = folded.name {
                 fitting[TableMap.Name(database: database, table: table)] = nil

@@ -48,7 +48,8 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
         return kind == other.kind && mayBeInSameDatabase && mayHaveSameName
     }
 
-    /// Returns the parts that a statement of the process list may be changing. Its session's mode of quoting is not known, so each is tried.
+    /// Returns the parts that a statement of the process list may be changing. Its session's mode of quoting is not
+    /// known, so each is tried.
     package static func changed(byRunning sql: String, database: String) -> [DefinitionScope] {
         ["", "ANSI_QUOTES", "NO_BACKSLASH_ESCAPES"].flatMap {
             changed(by: Array(sql.utf8), database: database, mode: LexicalMode(sqlMode: $0), isUTF8: true)
@@ -58,8 +59,11 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
     /// Returns the parts that the statement may have changed, whether or not it has succeeded.
     ///
     /// - Parameter isUTF8: whether the statement's text is. Otherwise only ASCII names are known.
-    package static func changed(by sql: [UInt8], database: String, mode: LexicalMode, isUTF8: Bool) -> [DefinitionScope] {
-        named(by: sql, database: database, mode: mode, isUTF8: isUTF8).filter { mayExist($0.database) && mayExist($0.name) }
+    package static func changed(by sql: [UInt8], database: String, mode: LexicalMode, isUTF8: Bool) -> [DefinitionScope]
+    {
+        named(by: sql, database: database, mode: mode, isUTF8: isUTF8).filter {
+            mayExist($0.database) && mayExist($0.name)
+        }
     }
 
     /// A statement that fails may have a name that the server cannot store.
@@ -73,7 +77,9 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
         let known: (String?) -> String? = { isUTF8 || $0?.utf8.allSatisfy { $0 < 0x80 } == true ? $0 : nil }
         func scopes(_ kinds: [Kind], _ objects: [LoggedStatement.Object]) -> [DefinitionScope] {
             guard !objects.isEmpty else { return kinds.map { DefinitionScope($0) } }
-            return objects.flatMap { object in kinds.map { DefinitionScope($0, database: known(object.database), name: known(object.table)) } }
+            return objects.flatMap { object in
+                kinds.map { DefinitionScope($0, database: known(object.database), name: known(object.table)) }
+            }
         }
         if let event = statement.eventNames { return scopes([.events], event) }
         guard let (type, objects) = statement.definedObjects else {
@@ -81,9 +87,11 @@ package struct DefinitionScope: Hashable, Codable, Sendable {
             return statement.objects.contains { $0.table == nil } ? [DefinitionScope(.databases)] : []
         }
         switch type {
-        case .database: return objects.isEmpty ? contents(of: nil) : objects.flatMap { contents(of: known($0.database)) }
+        case .database:
+            return objects.isEmpty ? contents(of: nil) : objects.flatMap { contents(of: known($0.database)) }
         case .routine: return scopes([.routines], objects)
-        case .trigger: return scopes([.triggers], objects.map { LoggedStatement.Object(database: $0.database, table: nil) })
+        case .trigger:
+            return scopes([.triggers], objects.map { LoggedStatement.Object(database: $0.database, table: nil) })
         case .table:
             let rows: [Kind] =
                 switch TableDDL(sql, database: database, mode: mode)?.outcome {

@@ -1,6 +1,7 @@
 /// The names in a statement or a definition. It overestimates, because it ignores case and syntax.
 ///
-/// A statement reaches an object only by naming it, or by naming an object whose definition does. Only a procedure can run dynamic SQL.
+/// A statement reaches an object only by naming it, or by naming an object whose definition does. Only a procedure can
+/// run dynamic SQL.
 package struct Mentions: Hashable, Sendable {
     /// A statement's other bytes are in an unknown character set, so this word stands for every name that is not ASCII.
     static let anyForeignName: String = "\u{1}"
@@ -34,7 +35,9 @@ package struct Mentions: Hashable, Sendable {
                 words.formUnion(Self.words(identifier))
                 guard !Self.isASCII(identifier) else { continue }
                 words.insert(Self.anyForeignName)
-                let mayHaveOnlyAccents: Bool = identifier.unicodeScalars.allSatisfy { $0.value < 0x2000 || $0 == "\u{FFFD}" }
+                let mayHaveOnlyAccents: Bool = identifier.unicodeScalars.allSatisfy {
+                    $0.value < 0x2000 || $0 == "\u{FFFD}"
+                }
                 if mayHaveOnlyAccents { words.insert(Self.anyRoutine) }
             }
             return words
@@ -53,7 +56,9 @@ package struct Mentions: Hashable, Sendable {
 
     private static func words(_ text: String) -> [String] {
         let isDigit: (UInt8) -> Bool = { $0 >= 0x30 && $0 <= 0x39 }
-        let isWordByte: (UInt8) -> Bool = { $0 | 0x20 >= 0x61 && $0 | 0x20 <= 0x7a || isDigit($0) || $0 == 0x5f || $0 == 0x24 || $0 >= 0x80 }
+        let isWordByte: (UInt8) -> Bool = {
+            $0 | 0x20 >= 0x61 && $0 | 0x20 <= 0x7a || isDigit($0) || $0 == 0x5f || $0 == 0x24 || $0 >= 0x80
+        }
         let at: UInt8 = UInt8(ascii: "@")
         // A word that adjoins @ belongs to a variable or an account. A version comment's number may adjoin a name.
         return text.utf8.split { !isWordByte($0) && $0 != at }.filter { !$0.contains(at) }.map {

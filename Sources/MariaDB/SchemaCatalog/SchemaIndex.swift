@@ -10,11 +10,13 @@ package struct SchemaIndex: Sendable {
         /// The text begins only with views, as a query that calls nothing does.
         case fromViews
         case routines
-        /// The text begins with the views that it names, with the tables too if it writes, and with the functions that it calls.
+        /// The text begins with the views that it names, with the tables too if it writes, and with the functions that
+        /// it calls.
         case fromStatement(isWrite: Bool, calls: Mentions)
         /// The routines that begin with this count of their caller, and the views that they name.
         case inheriting(EarlierCounts)
-        /// The views that a text names, also the tables' triggers if it writes, and the routines that inherit the count from those.
+        /// The views that a text names, also the tables' triggers if it writes, and the routines that inherit the count
+        /// from those.
         case inheritingThroughTables(EarlierCounts, isWrite: Bool)
 
         fileprivate var onward: Path {
@@ -57,15 +59,20 @@ package struct SchemaIndex: Sendable {
     // MARK: Questions
 
     /// The traits that any object has.
-    package var traits: SchemaTraits { SchemaTraits(byTrait.keys).union(wideStaleness).union(mayHaveUnreadSequence ? .sequence : []) }
+    package var traits: SchemaTraits {
+        SchemaTraits(byTrait.keys).union(wideStaleness).union(mayHaveUnreadSequence ? .sequence : [])
+    }
 
     private var wideStaleness: SchemaTraits { SchemaTraits(wideScopes.lazy.map(Self.staleness)) }
 
-    package func objects(with trait: SchemaTraits) -> [SchemaObject] { byTrait[trait, default: []].compactMap { objects[$0] } }
+    package func objects(with trait: SchemaTraits) -> [SchemaObject] {
+        byTrait[trait, default: []].compactMap { objects[$0] }
+    }
 
     /// Returns the sequences from which a text with this reach may draw.
     package func sequences(in reach: Reach) -> Set<ObjectName> {
-        reach.isComplete && !reach.traits.contains(.runsDynamicSQL) ? reach.sequences : Set(objects(with: .sequence).map(\.name))
+        reach.isComplete && !reach.traits.contains(.runsDynamicSQL)
+            ? reach.sequences : Set(objects(with: .sequence).map(\.name))
     }
 
     package mutating func reach(of text: Mentions, along path: Path) -> Reach {
@@ -73,13 +80,20 @@ package struct SchemaIndex: Sendable {
         let ignored: SchemaTraits = onward == path && path != .all ? .staleTable : []
         if case .inheritingThroughTables(let count, _) = path, text.words == nil {
             let trait: SchemaTraits = SchemaTraits(reading: count)
-            return Reach(traits: objects(with: trait).contains { objects[.table($0.name)]?.traits.contains(trait) == true } ? trait : [])
+            return Reach(
+                traits: objects(with: trait).contains { objects[.table($0.name)]?.traits.contains(trait) == true }
+                    ? trait : []
+            )
         }
-        guard text.words != nil else { return Reach(traits: traits.subtracting(ignored), sequences: Set(objects(with: .sequence).map(\.name))) }
+        guard text.words != nil else {
+            return Reach(traits: traits.subtracting(ignored), sequences: Set(objects(with: .sequence).map(\.name)))
+        }
         var all: Reach = Reach(traits: wideStaleness.subtracting(ignored))
         var starts: [SchemaScope] = named(by: text, along: path)
         if case .fromStatement(_, let calls) = path {
-            starts += named(by: calls, along: .routines).filter { objects[$0]?.traits.isDisjoint(with: [.function, .staleRoutine]) == false }
+            starts += named(by: calls, along: .routines).filter {
+                objects[$0]?.traits.isDisjoint(with: [.function, .staleRoutine]) == false
+            }
         }
         for object in starts {
             let start: Start = Start(object: object, path: onward)
@@ -121,7 +135,8 @@ package struct SchemaIndex: Sendable {
             case .all: true
             case .routines, .inheriting: $0.kind == .routines
             case .inheritingThroughTables(_, isWrite: true), .fromStatement(isWrite: true, _): $0.kind != .routines
-            case .fromViews, .inheritingThroughTables, .fromStatement: objects[$0]?.traits.isDisjoint(with: [.view, .staleTable]) == false
+            case .fromViews, .inheritingThroughTables, .fromStatement:
+                objects[$0]?.traits.isDisjoint(with: [.view, .staleTable]) == false
             }
         }
     }
@@ -143,7 +158,9 @@ package struct SchemaIndex: Sendable {
             ? byDatabase[database.lowercased(), default: []].filter {
                 staleScopes[$0] != nil || objects[$0]?.triggerNames.contains { isSame($0, name) } == true
             }
-            : byKeys[Mentions.key(name)]?[Mentions.key(database)]?.filter { $0.kind == scope.kind && isSame($0.name, name) }.union([scope]) ?? [scope]
+            : byKeys[Mentions.key(name)]?[Mentions.key(database)]?.filter {
+                $0.kind == scope.kind && isSame($0.name, name)
+            }.union([scope]) ?? [scope]
         for object in affected {
             staleScopes[object] = changeCount
             set(object, to: objects[object])
@@ -158,23 +175,38 @@ package struct SchemaIndex: Sendable {
             staleScopes[scope] = nil
             wideScopes.remove(scope)
         }
-        let nearby: Set<SchemaScope> = scope.name != nil ? [scope] : scope.database.map { byDatabase[$0.lowercased()] ?? [] } ?? Set(objects.keys)
+        let nearby: Set<SchemaScope> =
+            scope.name != nil ? [scope] : scope.database.map { byDatabase[$0.lowercased()] ?? [] } ?? Set(objects.keys)
         for object in nearby where object.kind == scope.kind {
             if object.database == scope.database ?? object.database { set(object, to: nil) } else { invalidate(object) }
         }
         for object in found {
-            set(SchemaScope(object.isRoutine ? .routines : .tables, database: object.name.database, name: object.name.name), to: object)
+            set(
+                SchemaScope(
+                    object.isRoutine ? .routines : .tables,
+                    database: object.name.database,
+                    name: object.name.name
+                ),
+                to: object
+            )
         }
         if mayHaveUnreadSequence { mayHaveUnreadSequence = traits.contains(.staleTable) }
     }
 
-    private static func staleness(_ scope: SchemaScope) -> SchemaTraits { scope.kind == .routines ? .staleRoutine : .staleTable }
+    private static func staleness(_ scope: SchemaScope) -> SchemaTraits {
+        scope.kind == .routines ? .staleRoutine : .staleTable
+    }
 
     /// A stale name has an entry even if nothing is known of it.
     private mutating func set(_ scope: SchemaScope, to new: SchemaObject?) {
         var new: SchemaObject? = new
         if staleScopes[scope] != nil {
-            new = new ?? SchemaObject(ObjectName(database: scope.database ?? "", name: scope.name ?? ""), isRoutine: scope.kind == .routines)
+            new =
+                new
+                ?? SchemaObject(
+                    ObjectName(database: scope.database ?? "", name: scope.name ?? ""),
+                    isRoutine: scope.kind == .routines
+                )
             new?.traits.insert(Self.staleness(scope))
         }
         if let old = objects[scope] { updateLists(of: old) { $0?.remove(scope) } }
@@ -188,7 +220,8 @@ package struct SchemaIndex: Sendable {
             change(&list)
             if list?.isEmpty == true { list = nil }
         }
-        let routineKeys: [String] = object.isRoutine ? [Mentions.anyRoutine, Mentions.key(object.plainName ?? object.name.name)] : []
+        let routineKeys: [String] =
+            object.isRoutine ? [Mentions.anyRoutine, Mentions.key(object.plainName ?? object.name.name)] : []
         for key in Mentions.keys(object.name.name) + routineKeys {
             for database in Mentions.keys(object.name.database) { update(&byKeys[key, default: [:]][database]) }
             if byKeys[key]?.isEmpty == true { byKeys[key] = nil }

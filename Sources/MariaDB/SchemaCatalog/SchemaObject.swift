@@ -1,7 +1,8 @@
 import ClusterModel
 import StatementGate
 
-/// An entry of the index describes a routine, or a table with its triggers and defaults. A table without any trait has none.
+/// An entry of the index describes a routine, or a table with its triggers and defaults. A table without any trait has
+/// none.
 package struct SchemaObject: Sendable {
     package let name: ObjectName
     let isRoutine: Bool
@@ -23,47 +24,66 @@ package struct SchemaObject: Sendable {
 
     /// A routine passes its caller's count on only to those that it calls before it has replaced that count.
     func callees(inheriting count: EarlierCounts) -> [Mentions] {
-        zip(openings(for: count), mentions).map { opening, all in opening.map { Mentions($0.calledNames, in: Array(name.database.utf8)) } ?? all }
+        zip(openings(for: count), mentions).map { opening, all in
+            opening.map { Mentions($0.calledNames, in: Array(name.database.utf8)) } ?? all
+        }
     }
 
     /// Most definitions that name a count have replaced their caller's by then.
     private mutating func removeOwnCounts() {
         for count in EarlierCounts.all.members where traits.contains(SchemaTraits(reading: count)) {
-            if openings(for: count).allSatisfy({ $0?.readsCount == false }) { traits.remove(SchemaTraits(reading: count)) }
+            if openings(for: count).allSatisfy({ $0?.readsCount == false }) {
+                traits.remove(SchemaTraits(reading: count))
+            }
         }
     }
 
     private func openings(for count: EarlierCounts) -> [ProgramOpening?] {
         bodies.map {
-            ProgramOpening(Array($0.text.utf8), isTrigger: traits.contains(.hasTrigger), for: count, mode: LexicalMode(sqlMode: $0.sqlMode))
+            ProgramOpening(
+                Array($0.text.utf8),
+                isTrigger: traits.contains(.hasTrigger),
+                for: count,
+                mode: LexicalMode(sqlMode: $0.sqlMode)
+            )
         }
     }
 
     // MARK: Reading
 
-    /// The regular expressions that find traits in a definition. `PASSWORD` and `DEFAULT ROLE` may follow a comma or a comment.
+    /// The regular expressions that find traits in a definition. `PASSWORD` and `DEFAULT ROLE` may follow a comma or a
+    /// comment.
     private static let patterns: [SchemaTraits: String] = [
         .readsLastValue: "(?<![[:alpha:]_$])(lastval|currval|previous[[:space:]]+value)(?![[:alnum:]_$])",
         // The server stores the call of a stored function as `name`(…).
         .sessionView: "(last_insert_id|row_count|found_rows|connection_id|lastval|nextval|get_lock)[(]|`[(]",
         .runsDynamicSQL: "(?<![[:alpha:]_$])execute(?![[:alnum:]_$])",
-        .leavesState: "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]",
+        .leavesState: """
+        @|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)\
+        |nextval|next[[:space:]]+value|sys`?[.]
+        """,
         .leavesMoreThanVariables: """
         temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role\
         |(?<![[:alnum:]_$])(timestamp|insert_id|rand_seed[12])`?[[:space:]]*:?=
         """,
         .assignsVariable: """
-        (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
-        |(into|[*]/|(#|--[[:space:]]).*[[:cntrl:]])[[:space:]]*([[:alnum:]_$.`]*[[:space:]]*,[[:space:]]*)*@[^@]|call[[:space:]][^;]*[(,][[:space:]]*@[^@]
+        (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*\
+        @[[:alnum:]_$.`]+[[:space:]]*=\
+        |(into|[*]/|(#|--[[:space:]]).*[[:cntrl:]])[[:space:]]*([[:alnum:]_$.`]*[[:space:]]*,[[:space:]]*)*@[^@]\
+        |call[[:space:]][^;]*[(,][[:space:]]*@[^@]
         """,
         .takesLockOrRole: "(?<![[:alnum:]_$])(get_lock|set[[:space:]]+role)(?![[:alnum:]_$])",
-        .createsTemporaryTable: "(?<![[:alpha:]_$])(?<!drop )temporary([[:space:]]+(table|sequence)|[[:space:]]*[/#*-])",
+        .createsTemporaryTable:
+            "(?<![[:alpha:]_$])(?<!drop )temporary([[:space:]]+(table|sequence)|[[:space:]]*[/#*-])",
         .readsConnectionID: "(?<![[:alpha:]_$.])connection_id`?[[:space:]]*[(/]|pseudo_thread_id",
-        .usesThreadIDs: "(?<![[:alpha:]_$])(processlist(_id)?|trx_mysql_thread_id|metadata_lock_info|is_used_lock|kill)(?![[:alnum:]_$])",
+        .usesThreadIDs: """
+        (?<![[:alpha:]_$])(processlist(_id)?|trx_mysql_thread_id|metadata_lock_info|is_used_lock|kill)\
+        (?![[:alnum:]_$])
+        """,
         .changesAccounts: "(?<![[:alnum:]_$])(grant|revoke|replace[[:space:]]+(user|role))(?![[:alnum:]_$])",
         .defines: """
-        (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])|rename|grant|revoke\
-        |analyze|repair|optimize|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])\
+        (?<![[:alnum:]_$])((create|drop)(?![[:space:]]+temporary[[:space:]])|alter|truncate(?![[:space:]]*[(])\
+        |rename|grant|revoke|analyze|repair|optimize|execute|execute_prepared_stmt|create_synonym_db)(?![[:alnum:]_$])\
         |(set|,|[*]/|[#-].*)[[:space:]]*(password[[:space:]]*(=|:=|for|[/#-])|default[[:space:]]*(role|[/#-]))
         """,
         // `ProgramOpening` examines the routines that match one of these.
@@ -74,7 +94,9 @@ package struct SchemaObject: Sendable {
     /// Returns two expressions: the definition, and those of the traits that it has.
     private static func fields(_ column: String, _ traits: SchemaTraits) -> String {
         let text: String = "CONVERT(\(column) USING utf8mb4) COLLATE utf8mb4_general_ci"
-        let terms: [String] = traits.members.map { "IFNULL(\(text) REGEXP '\(patterns[$0] ?? "")', 1) * \($0.rawValue)" }
+        let terms: [String] = traits.members.map {
+            "IFNULL(\(text) REGEXP '\(patterns[$0] ?? "")', 1) * \($0.rawValue)"
+        }
         return "\(text), \(terms.joined(separator: " + "))"
     }
 
@@ -84,13 +106,15 @@ package struct SchemaObject: Sendable {
         traits.addComparison()
     }
 
-    /// `body_utf8` lacks the escapes of its strings. `body` has the client's character set, and any byte is valid in latin1.
+    /// `body_utf8` lacks the escapes of its strings. `body` has the client's character set, and any byte is valid in
+    /// latin1.
     package static func routinesSQL(_ scope: SchemaScope) -> String {
         let traits: SchemaTraits = SchemaTraits(patterns.keys).subtracting(.sessionView)
         return """
-            SELECT db, name, \(fields("IF(db = 'sys', '', body_utf8)", traits)), type, IF(db = 'sys', '', CONVERT(body USING latin1)), sql_mode, \
-            CONVERT(WEIGHT_STRING(name) USING ucs2) FROM mysql.proc WHERE \(scope.condition("db", "name")) AND (db <> 'sys' OR type = 'PROCEDURE') \
-            AND db <> 'ddbnode' AND NOT (db = 'sys' AND LEFT(name, 8) = 'ddbnode_')
+            SELECT db, name, \(fields("IF(db = 'sys', '', body_utf8)", traits)), type, IF(db = 'sys', '', CONVERT(body \
+            USING latin1)), sql_mode, CONVERT(WEIGHT_STRING(name) USING ucs2) FROM mysql.proc WHERE \
+            \(scope.condition("db", "name")) AND (db <> 'sys' OR type = 'PROCEDURE') AND db <> 'ddbnode' AND NOT (db = \
+            'sys' AND LEFT(name, 8) = 'ddbnode_')
             """
     }
 
@@ -109,7 +133,9 @@ package struct SchemaObject: Sendable {
             routine.removeOwnCounts()
             // The server's own procedures use user variables.
             if name.database == "sys" {
-                routine.traits = ["execute_prepared_stmt", "create_synonym_db"].contains(name.name) ? [.leavesState, .defines] : .leavesState
+                routine.traits =
+                    ["execute_prepared_stmt", "create_synonym_db"].contains(name.name)
+                    ? [.leavesState, .defines] : .leavesState
             }
             // These deallocate what they prepare. Every server has them, so every unknown text would reach the trait.
             if name.database == "mysql", ["AddGeometryColumn", "DropGeometryColumn"].contains(name.name) {
@@ -129,27 +155,36 @@ package struct SchemaObject: Sendable {
     /// Returns the queries for the triggers, the defaults and the views of the tables that `tablesQuery` has found.
     package static func definitionsSQL(_ scope: SchemaScope, _ tables: [TableDescription]) -> [String] {
         let inherited: SchemaTraits = [
-            .readsLastValue, .leavesMoreThanVariables, .leavesHiddenState, .readsConnectionID, .usesThreadIDs, SchemaTraits(reading: .all),
+            .readsLastValue, .leavesMoreThanVariables, .leavesHiddenState, .readsConnectionID, .usesThreadIDs,
+            SchemaTraits(reading: .all),
         ]
         let triggers: String = """
-            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME, SQL_MODE \
-            FROM information_schema.TRIGGERS WHERE \(condition(scope, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE"))
+            SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE, \(fields("ACTION_STATEMENT", inherited)), TRIGGER_NAME, \
+            SQL_MODE FROM information_schema.TRIGGERS WHERE \
+            \(condition(scope, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE"))
             """
         let views: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, \(fields("VIEW_DEFINITION", inherited.union(.sessionView))) FROM information_schema.VIEWS \
-            WHERE \(condition(scope))
+            SELECT TABLE_SCHEMA, TABLE_NAME, \(fields("VIEW_DEFINITION", inherited.union(.sessionView))) FROM \
+            information_schema.VIEWS WHERE \(condition(scope))
             """
-        // The server would open a view's tables to list its columns, and it logs a TRUNCATE when it first opens a MEMORY table.
-        let skipped: [String] = tables.filter { $0.type == "VIEW" }.map { Quoting.stringLiteral($0.name.database + "\0" + $0.name.name) }
-        let isTable: String = "BINARY CONCAT(TABLE_SCHEMA, x'00', TABLE_NAME) NOT IN (\((skipped + ["''"]).joined(separator: ", ")))"
-        let readsSession: String = "(COLUMN_DEFAULT LIKE '%val(`%' OR COLUMN_DEFAULT LIKE '%connection_id()%' OR COLUMN_DEFAULT LIKE '%:=%')"
+        // The server would open a view's tables to list its columns, and it logs a TRUNCATE when it first opens a
+        // MEMORY table.
+        let skipped: [String] = tables.filter { $0.type == "VIEW" }.map {
+            Quoting.stringLiteral($0.name.database + "\0" + $0.name.name)
+        }
+        let isTable: String =
+            "BINARY CONCAT(TABLE_SCHEMA, x'00', TABLE_NAME) NOT IN (\((skipped + ["''"]).joined(separator: ", ")))"
+        let readsSession: String =
+            "(COLUMN_DEFAULT LIKE '%val(`%' OR COLUMN_DEFAULT LIKE '%connection_id()%' OR COLUMN_DEFAULT LIKE '%:=%')"
         let defaults: String = TableQuery.columnsSQL(where: "\(condition(scope)) AND \(isTable) AND \(readsSession)")
         return tables.isEmpty ? [] : [triggers, defaults] + (skipped.isEmpty ? [] : [views])
     }
 
     /// - Parameter results: the rows of each of `definitionsSQL`.
     package static func tables(_ tables: [TableDescription], _ results: [[[String?]]]) -> [SchemaObject] {
-        let rows: [[ObjectName: [[String?]]]] = (results + [[], [], []]).map { Dictionary(grouping: $0, by: ObjectName.init) }
+        let rows: [[ObjectName: [[String?]]]] = (results + [[], [], []]).map {
+            Dictionary(grouping: $0, by: ObjectName.init)
+        }
         return tables.compactMap { table in
             var object: SchemaObject = SchemaObject(table.name, isRoutine: false)
             object.traits = ["SEQUENCE": .sequence, "VIEW": .view, "SYSTEM VERSIONED": .versioned][table.type] ?? []
@@ -178,7 +213,11 @@ package struct SchemaObject: Sendable {
         }
     }
 
-    private static func condition(_ scope: SchemaScope, _ database: String = "TABLE_SCHEMA", _ name: String = "TABLE_NAME") -> String {
+    private static func condition(
+        _ scope: SchemaScope,
+        _ database: String = "TABLE_SCHEMA",
+        _ name: String = "TABLE_NAME"
+    ) -> String {
         "\(scope.condition(database, name)) AND \(database) NOT IN \(SchemaScope.systemDatabasesSQL)"
     }
 }

@@ -20,7 +20,9 @@ package struct SchemaScope: Hashable, Sendable {
     package static let reservedDatabasesSQL: String = listSQL(systemDatabases + ["ddbnode"])
 
     /// `information_schema` ignores case, but `Sys` is a user's database.
-    private static func listSQL(_ databases: [String]) -> String { "(\(databases.map { "BINARY '\($0)'" }.joined(separator: ", ")))" }
+    private static func listSQL(_ databases: [String]) -> String {
+        "(\(databases.map { "BINARY '\($0)'" }.joined(separator: ", ")))"
+    }
 
     package let kind: Kind
     /// Nil stands for all.
@@ -32,7 +34,9 @@ package struct SchemaScope: Hashable, Sendable {
         self.name = name
     }
 
-    package static func table(_ name: ObjectName) -> SchemaScope { SchemaScope(.tables, database: name.database, name: name.name) }
+    package static func table(_ name: ObjectName) -> SchemaScope {
+        SchemaScope(.tables, database: name.database, name: name.name)
+    }
 
     /// Returns the parts that a logged statement may have changed.
     ///

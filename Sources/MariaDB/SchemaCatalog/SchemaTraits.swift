@@ -48,7 +48,9 @@ package struct SchemaTraits: OptionSet, Hashable, Sendable {
     /// The server does not always report the state that an object with one of these traits leaves in its session.
     package static let leavesHiddenState: SchemaTraits = [.assignsVariable, .takesLockOrRole, .createsTemporaryTable]
 
-    mutating func addComparison() { if isSuperset(of: [.readsConnectionID, .usesThreadIDs]) { insert(.comparesConnectionID) } }
+    mutating func addComparison() {
+        if isSuperset(of: [.readsConnectionID, .usesThreadIDs]) { insert(.comparesConnectionID) }
+    }
 
     var members: [SchemaTraits] { (0..<UInt32(UInt32.bitWidth)).map(SchemaTraits.init(bit:)).filter(contains) }
 }

@@ -58,12 +58,18 @@ package struct TableDescription: Sendable {
         columns.map { column in
             let isIndexed: Bool = !column.generation.isEmpty && indexes.contains { $0.columns.contains(column.name) }
             return TableColumn(
-                column.name, type: column.type, generation: column.generation, isStored: column.isStoredGenerated, isIndexed: isIndexed)
+                column.name,
+                type: column.type,
+                generation: column.generation,
+                isStored: column.isStoredGenerated,
+                isIndexed: isIndexed
+            )
         }
     }
 }
 
-/// The queries that describe tables. They join nothing on the server, which would take quadratic time, and MySQL answers them too.
+/// The queries that describe tables. They join nothing on the server, which would take quadratic time, and MySQL
+/// answers them too.
 package struct TableQuery: Sendable {
     package enum Part: Sendable {
         /// The server must open each table for these.
@@ -81,38 +87,52 @@ package struct TableQuery: Sendable {
     package init(where condition: String, _ parts: Set<Part>, columnCondition: String = "TRUE") {
         self.parts = parts
         let tables: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES e WHERE e.ENGINE = t.ENGINE), \
-            \(parts.contains(.sizes) ? "TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH" : "0, 0") FROM information_schema.TABLES t WHERE \(condition)
+            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES \
+            e WHERE e.ENGINE = t.ENGINE), \
+            \(parts.contains(.sizes) ? "TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH" : "0, 0") FROM \
+            information_schema.TABLES t WHERE \(condition)
             """
         let indexes: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, \(parts.contains(.indexTypes) ? "INDEX_TYPE" : "''"), COLUMN_NAME, \
-            NON_UNIQUE = 0 AND NULLABLE <> 'YES', SUB_PART IS NOT NULL \
-            FROM information_schema.STATISTICS WHERE \(condition) ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX
+            SELECT TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, \(parts.contains(.indexTypes) ? "INDEX_TYPE" : "''"), \
+            COLUMN_NAME, NON_UNIQUE = 0 AND NULLABLE <> 'YES', SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
+            WHERE \(condition) ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX
             """
         statements =
-            [tables] + (parts.contains(.columns) ? [Self.columnsSQL(where: "\(condition) AND (\(columnCondition))")] : [])
+            [tables]
+            + (parts.contains(.columns) ? [Self.columnsSQL(where: "\(condition) AND (\(columnCondition))")] : [])
             + (parts.contains(.indexes) ? [indexes] : [])
     }
 
-    package init(_ name: ObjectName, _ parts: Set<Part>) { self.init(where: SchemaScope.table(name).condition(), parts) }
+    package init(_ name: ObjectName, _ parts: Set<Part>) {
+        self.init(where: SchemaScope.table(name).condition(), parts)
+    }
 
     static func columnsSQL(where condition: String) -> String {
         """
-        SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_DEFAULT, \
-        GENERATION_EXPRESSION, COLUMN_KEY, EXTRA FROM information_schema.COLUMNS WHERE \(condition) ORDER BY ORDINAL_POSITION
+        SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, \
+        COLUMN_DEFAULT, GENERATION_EXPRESSION, COLUMN_KEY, EXTRA FROM information_schema.COLUMNS WHERE \(condition) \
+        ORDER BY ORDINAL_POSITION
         """
     }
 
     /// - Parameter results: the rows of each of `statements`.
     package func tables(in results: [[[String?]]]) -> [TableDescription] {
-        let columns: [ObjectName: [[String?]]] = parts.contains(.columns) ? Dictionary(grouping: results[1], by: ObjectName.init) : [:]
-        let keyParts: [ObjectName: [[String?]]] = parts.contains(.indexes) ? Dictionary(grouping: results.last ?? [], by: ObjectName.init) : [:]
+        let columns: [ObjectName: [[String?]]] =
+            parts.contains(.columns) ? Dictionary(grouping: results[1], by: ObjectName.init) : [:]
+        let keyParts: [ObjectName: [[String?]]] =
+            parts.contains(.indexes) ? Dictionary(grouping: results.last ?? [], by: ObjectName.init) : [:]
         return results[0].map { row in
             let name: ObjectName = ObjectName(row)
             return TableDescription(
-                name: name, type: row[2] ?? "", engine: row[3] ?? "", isTransactional: row[4] == "YES", rowCount: Int(row[5] ?? "") ?? 0,
-                bytes: Int(row[6] ?? "") ?? 0, columns: columns[name, default: []].map(TableDescription.Column.init),
-                indexes: Self.indexes(keyParts[name, default: []][...]))
+                name: name,
+                type: row[2] ?? "",
+                engine: row[3] ?? "",
+                isTransactional: row[4] == "YES",
+                rowCount: Int(row[5] ?? "") ?? 0,
+                bytes: Int(row[6] ?? "") ?? 0,
+                columns: columns[name, default: []].map(TableDescription.Column.init),
+                indexes: Self.indexes(keyParts[name, default: []][...])
+            )
         }
     }
 
@@ -120,8 +140,12 @@ package struct TableQuery: Sendable {
         guard let first = rows.first else { return [] }
         let own: ArraySlice<[String?]> = rows.prefix { $0[2] == first[2] }
         let index: TableDescription.Index = TableDescription.Index(
-            name: first[2] ?? "", type: first[3] ?? "", columns: own.map { $0[4] ?? "" }, identifiesRows: own.allSatisfy { $0[5] == "1" },
-            hasPrefix: own.contains { $0[6] == "1" })
+            name: first[2] ?? "",
+            type: first[3] ?? "",
+            columns: own.map { $0[4] ?? "" },
+            identifiesRows: own.allSatisfy { $0[5] == "1" },
+            hasPrefix: own.contains { $0[6] == "1" }
+        )
         return [index] + indexes(rows.dropFirst(own.count))
     }
 }

@@ -10,9 +10,11 @@ package struct BinlogCoordinates: Equatable, Sendable {
         self.offset = offset
     }
 
-    /// Whether these coordinates come before `other` in the same binlog. The number in a file's name may outgrow its six digits.
+    /// Whether these coordinates come before `other` in the same binlog. The number in a file's name may outgrow its
+    /// six digits.
     package func precedes(_ other: BinlogCoordinates) -> Bool {
         if file == other.file { return offset < other.offset }
-        return file.count == other.file.count ? file.lexicographicallyPrecedes(other.file) : file.count < other.file.count
+        return file.count == other.file.count
+            ? file.lexicographicallyPrecedes(other.file) : file.count < other.file.count
     }
 }

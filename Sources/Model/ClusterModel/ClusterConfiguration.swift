@@ -1,4 +1,5 @@
-/// The values that a cluster has chosen for all of its nodes. Only the master makes a new version, and every node stores the whole document.
+/// The values that a cluster has chosen for all of its nodes. Only the master makes a new version, and every node
+/// stores the whole document.
 package struct ClusterConfiguration: Equatable, Codable, Sendable {
     /// Orders the versions of the document. The epoch is 0 until a master has stamped it.
     package struct Stamp: Comparable, Codable, Sendable {
@@ -21,7 +22,9 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
         /// A word that breaks a tie between two writers of release 0.3.0.
         package let author: String
 
-        package init(value: String?, revision: Int, author: String) { (self.value, self.revision, self.author) = (value, revision, author) }
+        package init(value: String?, revision: Int, author: String) {
+            (self.value, self.revision, self.author) = (value, revision, author)
+        }
     }
 
     /// One line of `ddbnode config history`. A nil value means that the cluster had none.
@@ -35,7 +38,9 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
             (self.value, self.formerValue) = (value, formerValue)
         }
 
-        fileprivate var byteCount: Int { [author, key, value ?? "", formerValue ?? ""].reduce(100) { $0 + $1.utf8.count } }
+        fileprivate var byteCount: Int {
+            [author, key, value ?? "", formerValue ?? ""].reduce(100) { $0 + $1.utf8.count }
+        }
     }
 
     /// The limit on keys and values together. The whole document must fit into one frame.
@@ -48,7 +53,8 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
     /// The oldest change comes first.
     package private(set) var history: [Change] = []
 
-    /// Returns a document that no master has stamped. Of two such documents, one that has all changes of the other has the later stamp.
+    /// Returns a document that no master has stamped. Of two such documents, one that has all changes of the other has
+    /// the later stamp.
     package init(entries: [String: Entry] = [:]) {
         self.entries = entries
         stamp.version = entries.values.reduce(0) { min(Self.versionMax, $0 + $1.revision) }
@@ -59,7 +65,9 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
     package var values: [String: String] { entries.compactMapValues(\.value) }
 
     /// All keys including the removed ones, the least recently changed first.
-    package var keys: [String] { entries.sorted { ($0.value.revision, $0.key) < ($1.value.revision, $1.key) }.map(\.key) }
+    package var keys: [String] {
+        entries.sorted { ($0.value.revision, $0.key) < ($1.value.revision, $1.key) }.map(\.key)
+    }
 
     /// The number of the latest change.
     package var revision: Int { entries.values.map(\.revision).max() ?? 0 }
@@ -67,14 +75,16 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
     package var isStamped: Bool { stamp.epoch >= .first }
 
     package var isWithinLimits: Bool {
-        (0...Self.versionMax).contains(stamp.version) && entries.values.allSatisfy { (1...Self.versionMax).contains($0.revision) }
+        (0...Self.versionMax).contains(stamp.version)
+            && entries.values.allSatisfy { (1...Self.versionMax).contains($0.revision) }
             && entries.reduce(0) { $0 + 50 + $1.key.utf8.count + ($1.value.value?.utf8.count ?? 0) } <= Self.bytesMax
     }
 
     /// - Parameter changes: nil removes a key's value.
     package func setting(_ changes: [String: String?], author: String = Entry.master) -> ClusterConfiguration {
         var new: ClusterConfiguration = self
-        new.entries.merge(changes.mapValues { [revision] in Entry(value: $0, revision: revision + 1, author: author) }) { $1 }
+        new.entries.merge(changes.mapValues { [revision] in Entry(value: $0, revision: revision + 1, author: author) })
+        { $1 }
         return new
     }
 
@@ -91,7 +101,9 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
 
     /// Takes the later entry of each key. Release 0.3.0 has no other order, so its documents are combined in this way.
     package func merging(_ other: ClusterConfiguration) -> ClusterConfiguration {
-        func rank(_ entry: Entry) -> (Int, String, String) { (entry.revision, entry.author, entry.value.map { "=" + $0 } ?? "") }
+        func rank(_ entry: Entry) -> (Int, String, String) {
+            (entry.revision, entry.author, entry.value.map { "=" + $0 } ?? "")
+        }
         var merged: ClusterConfiguration = self
         merged.entries.merge(other.entries) { rank($0) < rank($1) ? $1 : $0 }
         return merged

@@ -27,7 +27,11 @@ package enum CommitAcks: Sendable, Hashable {
     }
 
     package init?(word: some StringProtocol) {
-        guard let acks = ([.automatic, .majority] + (0...Self.slavesMax).map(Self.slaves)).first(where: { $0.word == word }) else { return nil }
+        guard
+            let acks = ([.automatic, .majority] + (0...Self.slavesMax).map(Self.slaves)).first(where: {
+                $0.word == word
+            })
+        else { return nil }
         self = acks
     }
 }

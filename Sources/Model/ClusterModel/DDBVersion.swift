@@ -3,5 +3,6 @@ package enum DDBVersion {
     /// Major, minor and patch, as in semantic versioning.
     package static let text = "0.5.0"
     /// The advice for a node whose release cannot run in one cluster with this one.
-    package static let upgradeAdvice: String = "upgrade a release before 0.3.0 through 0.3.0, or stop all nodes and upgrade them together"
+    package static let upgradeAdvice: String =
+        "upgrade a release before 0.3.0 through 0.3.0, or stop all nodes and upgrade them together"
 }

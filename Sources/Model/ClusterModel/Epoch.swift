@@ -1,4 +1,5 @@
-/// A counter that increases by one with each change of master. A log entry of a higher epoch supersedes any entry of a lower one.
+/// A counter that increases by one with each change of master. A log entry of a higher epoch supersedes any entry of a
+/// lower one.
 package struct Epoch: RawRepresentable, Hashable, Codable, Sendable, Comparable, CustomStringConvertible {
     package let rawValue: UInt64
 

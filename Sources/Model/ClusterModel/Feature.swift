@@ -1,4 +1,5 @@
-/// An ability that a process announces to its peers. A peer ignores the features that it does not know, and release 0.3.0 announces none.
+/// An ability that a process announces to its peers. A peer ignores the features that it does not know, and release
+/// 0.3.0 announces none.
 package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     /// The process reads and writes control messages as JSON.
     package static let controlMessages: Feature = Feature(rawValue: "control-messages")

@@ -40,7 +40,8 @@ package struct GTID: Hashable, Sendable, CustomStringConvertible {
             numbers.2 = sum
             digits += 1
         }
-        guard part == 2, digits > 0, let domain = UInt32(exactly: numbers.0), let server = UInt32(exactly: numbers.1) else { return nil }
+        guard part == 2, digits > 0, let domain = UInt32(exactly: numbers.0), let server = UInt32(exactly: numbers.1)
+        else { return nil }
         self.init(domain: domain, server: server, sequence: numbers.2)
     }
 

@@ -1,8 +1,11 @@
-/// How the master matches a gateway's client to an account. It takes the gateway's address for the client's, so no local account matches.
+/// How the master matches a gateway's client to an account. It takes the gateway's address for the client's, so no
+/// local account matches.
 package enum GatewayLogins {
     package typealias Account = (user: String, host: String)
 
-    package static func isLocal(_ host: String) -> Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }
+    package static func isLocal(_ host: String) -> Bool {
+        host == "localhost" || host == "::1" || host.hasPrefix("127.")
+    }
 
     /// Returns the local accounts whose users have no account for one of the addresses.
     package static func unmatched(_ accounts: [Account], gateways addresses: [String]) -> [Account] {
@@ -16,7 +19,9 @@ package enum GatewayLogins {
     private static func mayMatch(_ host: String, _ address: String) -> Bool {
         guard !isLocal(host) else { return false }
         let parts: [UInt32?] = host.split(separator: "/").map(number)
-        if parts.count == 2, let network = parts[0], let mask = parts[1] { return number(address[...]).map { $0 & mask == network } ?? false }
+        if parts.count == 2, let network = parts[0], let mask = parts[1] {
+            return number(address[...]).map { $0 & mask == network } ?? false
+        }
         let isName: Bool = !host.contains(":") && host.contains(where: \.isLetter)
         return host.isEmpty || isName || isLike(Array(host.lowercased())[...], Array(address.lowercased())[...])
     }
@@ -30,7 +35,9 @@ package enum GatewayLogins {
     private static func isLike(_ pattern: ArraySlice<Character>, _ address: ArraySlice<Character>) -> Bool {
         let ends: Set<Int> = pattern.reduce([0]) { ends, character in
             if character == "%" { return ends.min().map { Set($0...address.count) } ?? [] }
-            return Set(ends.filter { $0 < address.count && (character == "_" || address[$0] == character) }.map { $0 + 1 })
+            return Set(
+                ends.filter { $0 < address.count && (character == "_" || address[$0] == character) }.map { $0 + 1 }
+            )
         }
         return ends.contains(address.count)
     }

@@ -1,7 +1,7 @@
 /// How a node matches a client on its own machine to an account.
 ///
-/// Such a client counts as `localhost`, also over TCP. It counts as a loopback address only for a user who has no account that
-/// `localhost` matches.
+/// Such a client counts as `localhost`, also over TCP. It counts as a loopback address only for a user who has no
+/// account that `localhost` matches.
 package enum LocalLogins {
     /// Returns the address as which a local client logs in, or nil for `localhost`.
     ///

@@ -1,17 +1,21 @@
-/// The state of a node, as `.nodes` shows it and as nodes report it to each other. Clients rely on the names, so they must not change.
+/// The state of a node, as `.nodes` shows it and as nodes report it to each other. Clients rely on the names, so they
+/// must not change.
 package enum MemberState: Hashable, Sendable, CustomStringConvertible {
-    case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining, takingOver, applyFailed
+    case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining,
+        takingOver, applyFailed
     case takingSnapshot, needsSnapshot, refused, journalFailed, databaseDown, databaseFailed, databaseSilent, diskFull
     case diskStalled, copy
     /// A state that this release does not know, reported by a node that runs a newer one.
     case other(String)
 
     private static let knownStates: [MemberState] = [
-        .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining, .rejoining, .takingOver,
-        .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown, .databaseFailed, .databaseSilent, .diskFull,
-        .diskStalled, .copy,
+        .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining,
+        .rejoining, .takingOver, .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown,
+        .databaseFailed, .databaseSilent, .diskFull, .diskStalled, .copy,
     ]
-    private static let byName: [String: MemberState] = Dictionary(uniqueKeysWithValues: knownStates.map { ($0.description, $0) })
+    private static let byName: [String: MemberState] = Dictionary(
+        uniqueKeysWithValues: knownStates.map { ($0.description, $0) }
+    )
 
     package init(name: String) { self = Self.byName[name] ?? .other(name) }
 

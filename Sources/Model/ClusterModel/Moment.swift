@@ -11,7 +11,9 @@ package struct Moment: Comparable, Hashable, Sendable {
         func padded(_ number: Int) -> String { number < 10 ? "0\(number)" : "\(number)" }
         let secondOfDay: Int = (seconds % 86_400 + 86_400) % 86_400
         let date: (year: Int, month: Int, day: Int) = Self.date(daysSince1970: (seconds - secondOfDay) / 86_400)
-        let time: String = [secondOfDay / 3600, secondOfDay / 60 % 60, secondOfDay % 60].map(padded).joined(separator: ":")
+        let time: String = [secondOfDay / 3600, secondOfDay / 60 % 60, secondOfDay % 60].map(padded).joined(
+            separator: ":"
+        )
         return "\(date.year)-\(padded(date.month))-\(padded(date.day))T\(time)Z"
     }
 

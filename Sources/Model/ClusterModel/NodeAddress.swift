@@ -11,7 +11,9 @@ package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
 
     /// Parses `host:port` or `[v6]:port`. Returns nil if the host is empty or the port is not a number up to 65535.
     package init?(_ text: some StringProtocol) {
-        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else { return nil }
+        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
+            return nil
+        }
         var host = text[..<colon]
         if host.hasPrefix("["), host.hasSuffix("]") {
             host = host.dropFirst().dropLast()
@@ -26,7 +28,9 @@ package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
 
     /// Whether the host is an IP address instead of a name.
     package var isNumeric: Bool { isIPv4 || host.contains(":") }
-    private var isIPv4: Bool { host.utf8.allSatisfy { $0 == UInt8(ascii: ".") || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) } }
+    private var isIPv4: Bool {
+        host.utf8.allSatisfy { $0 == UInt8(ascii: ".") || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }
+    }
 
     package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 }

@@ -2,7 +2,8 @@
 package enum NodeEndpoint: Hashable, Sendable, CustomStringConvertible {
     /// A TCP address. The node may require authentication.
     case address(NodeAddress)
-    /// The data directory of a local node. Only the node's user and root can open the socket in it, so no login is required.
+    /// The data directory of a local node. Only the node's user and root can open the socket in it, so no login is
+    /// required.
     case dataDirectory(String)
 
     /// The name of the Unix socket in the data directory.

@@ -1,4 +1,5 @@
-/// The role that a node is started with and reports. Unlike `Role`, it includes witnesses, which have no database and run no statements.
+/// The role that a node is started with and reports. Unlike `Role`, it includes witnesses, which have no database and
+/// run no statements.
 package enum NodeKind: String, Sendable, CaseIterable {
     /// Accepts writes until another node becomes master.
     case master

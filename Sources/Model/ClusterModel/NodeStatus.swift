@@ -9,10 +9,12 @@ package struct NodeStatus: Hashable, Sendable {
     package var appliedPosition: Position
     /// The node's replication lag, measured by the master's clock, or nil if it is unknown.
     package var lagMs: Int?
-    /// The time since the node was last heard from: 0 for the reporting node, and nil if there was no contact since the master started.
+    /// The time since the node was last heard from: 0 for the reporting node, and nil if there was no contact since the
+    /// master started.
     package var lastSeenMs: Int?
 
-    /// A replication lag above this is reported as a health problem. The example Prometheus alert has the same threshold.
+    /// A replication lag above this is reported as a health problem. The example Prometheus alert has the same
+    /// threshold.
     package static let healthyLagMsMax = 10_000
 
     /// A message for the operator if the node is not working normally or lags too far, and otherwise nil.
@@ -25,7 +27,14 @@ package struct NodeStatus: Hashable, Sendable {
     package var isInTakeover: Bool { role == .master && (state == .takingOver || state == .applyFailed) }
 
     package init(
-        id: NodeID, role: NodeKind, address: String, state: MemberState, received: Position, applied: Position, lagMs: Int?, lastSeenMs: Int?
+        id: NodeID,
+        role: NodeKind,
+        address: String,
+        state: MemberState,
+        received: Position,
+        applied: Position,
+        lagMs: Int?,
+        lastSeenMs: Int?
     ) {
         self.id = id
         self.role = role

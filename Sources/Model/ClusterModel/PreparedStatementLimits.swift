@@ -1,4 +1,5 @@
-/// A node's connections keep statements prepared that their clients have closed, so its database must allow more than a plain server.
+/// A node's connections keep statements prepared that their clients have closed, so its database must allow more than a
+/// plain server.
 package enum PreparedStatementLimits {
     package static let cachedPerConnection: Int = 64
     private static let serverDefault: Int = 16_382

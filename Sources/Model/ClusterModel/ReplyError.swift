@@ -6,7 +6,8 @@ package struct ReplyError: Error, Equatable, Sendable, CustomStringConvertible {
         case node(ProtocolErrorCode)
     }
 
-    /// An error is rare, but many states and events on the statement path have room for one. The reference keeps those small.
+    /// An error is rare, but many states and events on the statement path have room for one. The reference keeps those
+    /// small.
     private final class Contents: Equatable, Sendable {
         let code: Code
         let sqlState: String
@@ -34,10 +35,14 @@ package struct ReplyError: Error, Equatable, Sendable, CustomStringConvertible {
     package var message: [UInt8] { contents.message }
 
     /// Creates an error that originated in MariaDB.
-    package init(number: UInt16, state: String, message: [UInt8]) { self.init(code: .database(number), state: state, message: message) }
+    package init(number: UInt16, state: String, message: [UInt8]) {
+        self.init(code: .database(number), state: state, message: message)
+    }
 
     /// Creates an error that originated in the node. The message says what failed, why, and what to do next.
-    package init(_ code: ProtocolErrorCode, _ message: String) { self.init(code: .node(code), state: code.sqlState, message: Array(message.utf8)) }
+    package init(_ code: ProtocolErrorCode, _ message: String) {
+        self.init(code: .node(code), state: code.sqlState, message: Array(message.utf8))
+    }
 
     package init(code: Code, state: String, message: [UInt8]) { contents = Contents(code, state, message) }
 

@@ -1,4 +1,5 @@
-/// The status that ends a result set, or a statement that returns no rows. Every layer from the database to the client uses this type.
+/// The status that ends a result set, or a statement that returns no rows. Every layer from the database to the client
+/// uses this type.
 package struct ResultEnd: Equatable, Sendable {
     /// The number of affected rows. Zero for a result set.
     package var affectedRows: UInt64
@@ -9,7 +10,8 @@ package struct ResultEnd: Equatable, Sendable {
     package var status: ServerStatus?
     /// The server's summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var infoMessage: [UInt8]
-    /// The log position of the statement's commit. For a read, it is set to the node's applied position before the client gets the reply.
+    /// The log position of the statement's commit. For a read, it is set to the node's applied position before the
+    /// client gets the reply.
     package var position: Position?
     /// The raw session tracking data of the server's packet.
     package var sessionTrackingData: [UInt8]
@@ -18,8 +20,15 @@ package struct ResultEnd: Equatable, Sendable {
     package var hasMoreResults: Bool
 
     package init(
-        affected: UInt64 = 0, insertID: UInt64 = 0, warnings: UInt64 = 0, status: ServerStatus? = nil, info: [UInt8] = [],
-        position: Position? = nil, session: [UInt8] = [], changedSession: Bool = false, more: Bool = false
+        affected: UInt64 = 0,
+        insertID: UInt64 = 0,
+        warnings: UInt64 = 0,
+        status: ServerStatus? = nil,
+        info: [UInt8] = [],
+        position: Position? = nil,
+        session: [UInt8] = [],
+        changedSession: Bool = false,
+        more: Bool = false
     ) {
         self.affectedRows = affected
         self.insertID = insertID

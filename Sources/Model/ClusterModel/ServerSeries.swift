@@ -1,4 +1,5 @@
-/// A series of MariaDB, such as 10.11. A server can take over the files and the log of an older series, but not those of a newer one.
+/// A series of MariaDB, such as 10.11. A server can take over the files and the log of an older series, but not those
+/// of a newer one.
 package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// A default that a later series has changed, or a behavior that it has added with a variable.
     package struct ChangedDefault: Sendable {
@@ -11,7 +12,8 @@ package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvert
     /// The series that the test suite runs on.
     package static let tested: [ServerSeries] = [ServerSeries(10, 11), ServerSeries(11, 8)]
 
-    /// A test compares the variables of the tested series, and fails for a difference that is neither here nor known to be harmless.
+    /// A test compares the variables of the tested series, and fails for a difference that is neither here nor known to
+    /// be harmless.
     private static let changedDefaults: [ChangedDefault] = [
         ChangedDefault(variable: "innodb_snapshot_isolation", formerValue: "OFF", since: ServerSeries(11, 6)),
         ChangedDefault(variable: "character_set_collations", formerValue: "", since: ServerSeries(11, 5)),
@@ -19,8 +21,10 @@ package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvert
         ChangedDefault(variable: "max_tmp_total_space_usage", formerValue: "0", since: ServerSeries(11, 5)),
         ChangedDefault(variable: "histogram_type", formerValue: "DOUBLE_PREC_HB", since: ServerSeries(11, 0)),
         ChangedDefault(
-            variable: "optimizer_switch", formerValue: "hash_join_cardinality=off,cset_narrowing=off,sargable_casefold=off",
-            since: ServerSeries(11, 3)),
+            variable: "optimizer_switch",
+            formerValue: "hash_join_cardinality=off,cset_narrowing=off,sargable_casefold=off",
+            since: ServerSeries(11, 3)
+        ),
     ]
 
     private let major: Int, minor: Int

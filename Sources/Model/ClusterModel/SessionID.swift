@@ -1,8 +1,8 @@
 /// The ID by which a client knows its session: in the greeting, `CONNECTION_ID()`, the process list and KILL.
 ///
-/// It is unique in the cluster, and below 2^31 because some drivers read it as signed. Bit 30 sets it apart from the IDs of the database's
-/// own connections. The next 8 bits are the node's ID, and the last 22 the session's number on that node.
-/// A gateway's session has bit 29 set instead, then 12 bits for the gateway's slot and 17 for the number.
+/// It is unique in the cluster, and below 2^31 because some drivers read it as signed. Bit 30 sets it apart from the
+/// IDs of the database's own connections. The next 8 bits are the node's ID, and the last 22 the session's number on
+/// that node. A gateway's session has bit 29 set instead, then 12 bits for the gateway's slot and 17 for the number.
 package struct SessionID: Hashable, Sendable {
     /// The number of sessions that a node can tell apart.
     package static let numberCount: UInt32 = 1 << 22
@@ -13,7 +13,9 @@ package struct SessionID: Hashable, Sendable {
 
     package let rawValue: UInt32
 
-    package init(node: NodeID, number: UInt32) { rawValue = Self.marker | UInt32(node.rawValue & 0xff) << 22 | number % Self.numberCount }
+    package init(node: NodeID, number: UInt32) {
+        rawValue = Self.marker | UInt32(node.rawValue & 0xff) << 22 | number % Self.numberCount
+    }
 
     package init(gatewaySlot: UInt32, number: UInt32) {
         rawValue = Self.gatewayMarker | (gatewaySlot % Self.gatewaySlotCount) << 17 | number % Self.gatewayNumberCount

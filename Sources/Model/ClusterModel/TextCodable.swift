@@ -25,7 +25,9 @@ extension GTID: TextCodable { package init?(wireText: String) { self.init(wireTe
 extension MemberState: TextCodable { package init?(wireText: String) { self.init(name: wireText) } }
 
 extension WriterID: TextCodable {
-    package init?(wireText: String) { if let server = UInt32(wireText) { self.init(server: server) } else { return nil } }
+    package init?(wireText: String) {
+        if let server = UInt32(wireText) { self.init(server: server) } else { return nil }
+    }
     package var wireText: String { "\(serverID)" }
 }
 

@@ -10,7 +10,8 @@ package struct VerifyScope: Equatable, Sendable {
         table = nil
     }
 
-    /// Parses `database` or `database.table`. A name may be quoted with backticks, with embedded ones doubled. Returns nil for anything else.
+    /// Parses `database` or `database.table`. A name may be quoted with backticks, with embedded ones doubled. Returns
+    /// nil for anything else.
     package init?(_ text: String) {
         var rest = text.unicodeScalars[...]
         guard let database = Self.parseIdentifier(&rest) else { return nil }
@@ -24,7 +25,9 @@ package struct VerifyScope: Equatable, Sendable {
     }
 
     /// The scope as GRANT names it.
-    package var grantTarget: String { database.map { "\(Quoting.identifier($0)).\(table.map { Quoting.identifier($0) } ?? "*")" } ?? "*.*" }
+    package var grantTarget: String {
+        database.map { "\(Quoting.identifier($0)).\(table.map { Quoting.identifier($0) } ?? "*")" } ?? "*.*"
+    }
     package var displayName: String { database == nil ? "every database" : grantTarget }
 
     private static func parseIdentifier(_ rest: inout Substring.UnicodeScalarView) -> String? {

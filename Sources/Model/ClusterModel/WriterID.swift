@@ -1,7 +1,8 @@
-/// The node and epoch that wrote a transaction, encoded as the master's `server_id`, which is the middle part of its GTIDs.
+/// The node and epoch that wrote a transaction, encoded as the master's `server_id`, which is the middle part of its
+/// GTIDs.
 ///
-/// The encoding is `(epoch - 1) * 256 + node`, which equals the node ID in the first epoch. A GTID therefore identifies a transaction's
-/// epoch and position, like term and index in Raft, and two masters never assign the same GTID.
+/// The encoding is `(epoch - 1) * 256 + node`, which equals the node ID in the first epoch. A GTID therefore identifies
+/// a transaction's epoch and position, like term and index in Raft, and two masters never assign the same GTID.
 package struct WriterID: Hashable, Sendable {
     package let epoch: Epoch
     package let node: NodeID
@@ -24,10 +25,12 @@ package struct WriterID: Hashable, Sendable {
 
     package var serverID: UInt32 { UInt32(epoch.rawValue - 1) << 8 | node.rawValue }
 
-    /// The lowest `server_id` reserved for databases that are not the master. Their own writes are not part of the cluster's log.
+    /// The lowest `server_id` reserved for databases that are not the master. Their own writes are not part of the
+    /// cluster's log.
     package static let firstNonMasterServerID: UInt32 = 0xffff_ff00
 
-    /// The `server_id` of a slave's database. MariaDB skips events with its own `server_id`, so a slave needs one that no master ever uses.
+    /// The `server_id` of a slave's database. MariaDB skips events with its own `server_id`, so a slave needs one that
+    /// no master ever uses.
     package static func nonMasterServerID(_ node: NodeID) -> UInt32 { firstNonMasterServerID | (node.rawValue & 0xff) }
 }
 

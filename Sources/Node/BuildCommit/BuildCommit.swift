@@ -1,7 +1,8 @@
 import Foundation
 import PackagePlugin
 
-/// Generates the constant `buildCommit` before each build. The manifest cannot do this, because its result is cached across commits.
+/// Generates the constant `buildCommit` before each build. The manifest cannot do this, because its result is cached
+/// across commits.
 @main struct BuildCommit: BuildToolPlugin {
     /// The script rewrites the file only when the commit changes, so that other builds recompile nothing.
     private static let script = #"""
@@ -19,8 +20,11 @@ import PackagePlugin
         let output = context.pluginWorkDirectoryURL.appending(path: "Generated")
         return [
             .prebuildCommand(
-                displayName: "Recording the commit", executable: URL(filePath: "/bin/sh"),
-                arguments: ["-c", Self.script, "sh", context.package.directoryURL.path, output.path], outputFilesDirectory: output)
+                displayName: "Recording the commit",
+                executable: URL(filePath: "/bin/sh"),
+                arguments: ["-c", Self.script, "sh", context.package.directoryURL.path, output.path],
+                outputFilesDirectory: output
+            )
         ]
     }
 }

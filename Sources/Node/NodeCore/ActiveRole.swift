@@ -10,7 +10,8 @@ package import EventLoop
     /// Configures the database for the role. `done` receives an error message, or nil once clients may be served.
     func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void)
     func databaseIsDown()
-    /// Called when the database cannot start. Returns true if the role handles the failure, and false if the node must exit.
+    /// Called when the database cannot start. Returns true if the role handles the failure, and false if the node must
+    /// exit.
     func databaseFailed(_ why: String) -> Bool
     /// A role-specific error for clients while the node cannot serve them. Nil selects the node's general error.
     var notReady: ReplyError? { get }

@@ -24,18 +24,28 @@ package enum ClientCertificates {
     /// - Parameters:
     ///   - folder: the data directory, which stores the generated certificate.
     ///   - address: the node's advertised address.
-    private static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS? {
+    private static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS?
+    {
         guard settings.clientEncryption != .off else { return nil }
         let identity: TLSIdentity
         if let certificate = settings.certificatePath, let key = settings.keyPath {
-            guard !isWorldReadable(key) else { throw Problem(description: "tls.key: all users can read \(key): chmod 640 it, and make a new one") }
-            identity = TLSIdentity(key: try read(key, "tls.key"), certificates: try read(certificate, "tls.certificate"))
+            guard !isWorldReadable(key) else {
+                throw Problem(description: "tls.key: all users can read \(key): chmod 640 it, and make a new one")
+            }
+            identity = TLSIdentity(
+                key: try read(key, "tls.key"),
+                certificates: try read(certificate, "tls.certificate")
+            )
         } else {
             identity = try loadOrGenerateIdentity(in: folder, address)
         }
         var clients = ClientTLS(identity: identity)
-        clients.caCertificates = try settings.caCertificatesPath.map { (path) throws(Problem) in try read(path, "tls.authorities") }
-        clients.revocationLists = try settings.revocationListsPath.map { (path) throws(Problem) in try read(path, "tls.revocations") }
+        clients.caCertificates = try settings.caCertificatesPath.map { (path) throws(Problem) in
+            try read(path, "tls.authorities")
+        }
+        clients.revocationLists = try settings.revocationListsPath.map { (path) throws(Problem) in
+            try read(path, "tls.revocations")
+        }
         clients.minimumVersion = settings.minimumVersion == .tls13 ? .tls13 : .tls12
         clients.ciphers = settings.ciphers
         clients.keyExchangeGroups = settings.keyExchangeGroups
@@ -45,33 +55,65 @@ package enum ClientCertificates {
 
     /// Loads the configuration, and makes `encryption` use it. If this throws, the previous configuration stays in use.
     ///
-    /// - Parameter isStart: a process that starts has no other certificate, so it also accepts one that is not valid now.
-    package static func install(_ settings: TLSSettings, in folder: String, address: String, into encryption: Encryption, isStart: Bool)
+    /// - Parameter isStart: a process that starts has no other certificate, so it also accepts one that is not valid
+    ///   now.
+    package static func install(
+        _ settings: TLSSettings,
+        in folder: String,
+        address: String,
+        into encryption: Encryption,
+        isStart: Bool
+    )
         throws(Problem)
     {
-        let clients: ClientTLS? = try check(settings, in: folder, address: address, replacing: isStart ? nil : encryption)
+        let clients: ClientTLS? = try check(
+            settings,
+            in: folder,
+            address: address,
+            replacing: isStart ? nil : encryption
+        )
         try use(clients, in: encryption)
     }
 
     /// Returns the reason why a node could not use the settings, or nil if it could.
     ///
     /// - Parameter running: the configuration in use, or nil at the start.
-    package static func problem(with settings: TLSSettings, in folder: String, address: String, replacing running: Encryption?) -> String? {
-        do throws(Problem) { _ = try check(settings, in: folder, address: address, replacing: running) } catch { return error.description }
+    package static func problem(
+        with settings: TLSSettings,
+        in folder: String,
+        address: String,
+        replacing running: Encryption?
+    ) -> String? {
+        do throws(Problem) { _ = try check(settings, in: folder, address: address, replacing: running) } catch {
+            return error.description
+        }
         return nil
     }
 
-    private static func check(_ settings: TLSSettings, in folder: String, address: String, replacing running: Encryption?) throws(Problem)
+    private static func check(
+        _ settings: TLSSettings,
+        in folder: String,
+        address: String,
+        replacing running: Encryption?
+    ) throws(Problem)
         -> ClientTLS?
     {
         let clients: ClientTLS? = try load(settings, in: folder, address: address)
         let trial: Encryption = Encryption(nil, isRequired: true)
         try use(clients, in: trial)
         // The certificate in use may have expired, which must not keep other settings from being reloaded.
-        guard let running, running.clientIdentity?.certificates != clients?.identity.certificates, let reason = invalidity(of: trial) else {
+        guard let running, running.clientIdentity?.certificates != clients?.identity.certificates,
+            let reason = invalidity(of: trial)
+        else {
             return clients
         }
-        throw Problem(description: "tls.certificate: a certificate in \(settings.certificatePath ?? generatedCertificatePath(in: folder)) \(reason)")
+        throw Problem(
+            description:
+                """
+                tls.certificate: a certificate in \(settings.certificatePath ?? generatedCertificatePath(in: folder)) \
+                \(reason)
+                """
+        )
     }
 
     private static func use(_ clients: ClientTLS?, in encryption: Encryption) throws(Problem) {
@@ -83,12 +125,17 @@ package enum ClientCertificates {
     /// Returns a predicate such as `has expired` if a client that verifies the certificates would refuse them now.
     package static func invalidity(of encryption: Encryption) -> String? {
         guard let (start, end) = encryption.certificateValidity else { return nil }
-        func text(_ seconds: Int) -> String { WallClock.iso8601Timestamp(UInt64(clamping: seconds) * 1000).prefix(16) + "Z" }
-        return end < time(nil) ? "has expired (\(text(end)))" : start > time(nil) ? "is not valid yet (\(text(start)))" : nil
+        func text(_ seconds: Int) -> String {
+            WallClock.iso8601Timestamp(UInt64(clamping: seconds) * 1000).prefix(16) + "Z"
+        }
+        return end < time(nil)
+            ? "has expired (\(text(end)))" : start > time(nil) ? "is not valid yet (\(text(start)))" : nil
     }
 
     /// Without this file, the next load generates another key and certificate.
-    package static func generatedCertificatePath(in folder: String) -> String { "\(folder)/\(generatedCertificateFile)" }
+    package static func generatedCertificatePath(in folder: String) -> String {
+        "\(folder)/\(generatedCertificateFile)"
+    }
 
     private static func read(_ path: String, _ setting: String) throws(Problem) -> [UInt8] {
         do throws(SystemError) {
@@ -104,7 +151,8 @@ package enum ClientCertificates {
         return stat(path, &status) == 0 && status.st_mode & 0o004 != 0
     }
 
-    /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either file is missing.
+    /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either
+    /// file is missing.
     private static func loadOrGenerateIdentity(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
         let certificate = generatedCertificatePath(in: folder)
         let key = "\(folder)/\(generatedKeyFile)"

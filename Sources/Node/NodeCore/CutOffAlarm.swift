@@ -5,7 +5,8 @@ package import EventLoop
 import NodeLogging
 package import SystemIO
 
-/// Reports that this node has given up writes which clients may have seen acknowledged, until an operator runs `.acknowledge`.
+/// Reports that this node has given up writes which clients may have seen acknowledged, until an operator runs
+/// `.acknowledge`.
 @LoopActor package struct CutOffAlarm {
     private let context: NodeContext
 
@@ -34,13 +35,20 @@ package import SystemIO
     }
 
     package var statusField: StatusField {
-        StatusField("writes.cut_off", record.map { "after \($0.keptPosition), at \(WallClock.iso8601Timestamp($0.atUnixMs))" } ?? "none")
+        StatusField(
+            "writes.cut_off",
+            record.map { "after \($0.keptPosition), at \(WallClock.iso8601Timestamp($0.atUnixMs))" } ?? "none"
+        )
     }
 
     package var healthProblem: String? {
         record.map {
-            "Writes that may have been acknowledged to clients were cut off after \($0.keptPosition), at \(WallClock.iso8601Timestamp($0.atUnixMs)). "
-                + "Recover what you need from \(context.directory.path)/cut-off on node \(context.id), then run ddbnode acknowledge."
+            "Writes that may have been acknowledged to clients were cut off after \($0.keptPosition), at "
+                + "\(WallClock.iso8601Timestamp($0.atUnixMs)). "
+                    + """
+                    Recover what you need from \(context.directory.path)/cut-off on node \(context.id), then run \
+                    ddbnode acknowledge.
+                    """
         }
     }
 }

@@ -4,7 +4,8 @@ package import NodeConfig
 package import ReplicationLog
 package import StatementGate
 
-/// The node state that client sessions need. Each event loop has its own copy, so the state never changes while a session reads it.
+/// The node state that client sessions need. Each event loop has its own copy, so the state never changes while a
+/// session reads it.
 package struct NodeFacts: Sendable, Equatable {
     package var settings: NodeSettings
     package var id: NodeID
@@ -39,7 +40,8 @@ package struct NodeFacts: Sendable, Equatable {
     package var noMasterReason = ""
     /// The error for clients' statements. Nil while they can run.
     package var notReadyError: ReplyError?
-    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
+    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at
+    /// once.
     package var hasServedClients = false
     /// The error for all requests about data, on a witness or a removed node.
     package var dataRefusal: ReplyError?
@@ -66,7 +68,8 @@ package struct NodeFacts: Sendable, Equatable {
     /// On a gateway: the reason why it cannot serve a new client now, as a sentence.
     package var gatewayProblem: String? {
         if gateway?.isDraining == true { return "This gateway is stopping." }
-        return masterAddress == nil ? "Not serving: \(noMasterReason)." : gateway?.sessionObstacle.map { "New sessions fail: \($0)." }
+        return masterAddress == nil
+            ? "Not serving: \(noMasterReason)." : gateway?.sessionObstacle.map { "New sessions fail: \($0)." }
     }
 
     /// The master's address for messages: `host:port`, or `-`.

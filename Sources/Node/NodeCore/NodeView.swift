@@ -16,9 +16,11 @@ package final class NodeView {
         self.publishFacts = publishFacts
     }
 
-    /// Runs `request` on the node's event loop, then `done` on `loop`. When `done` runs, `facts` is at least as recent as the reply.
+    /// Runs `request` on the node's event loop, then `done` on `loop`. When `done` runs, `facts` is at least as recent
+    /// as the reply.
     package func callOnNodeLoop<Value: Sendable>(
-        _ request: @escaping @LoopActor @Sendable (@escaping Reply<Value>) -> Void, done: @escaping (Value) -> Void
+        _ request: @escaping @LoopActor @Sendable (@escaping Reply<Value>) -> Void,
+        done: @escaping (Value) -> Void
     ) {
         let reply = loop.makePromise(done)
         LoopActor.post { [publishFacts] in

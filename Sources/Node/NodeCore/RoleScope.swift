@@ -20,13 +20,17 @@ package import EventLoop
     }
 
     /// Returns the callback of a request. It does not retain `owner`, and does nothing once the role has ended.
-    package func callback<Owner: AnyObject & Sendable, Value>(_ owner: Owner, _ body: @escaping @LoopActor (Owner, Value) -> Void)
+    package func callback<Owner: AnyObject & Sendable, Value>(
+        _ owner: Owner,
+        _ body: @escaping @LoopActor (Owner, Value) -> Void
+    )
         -> @LoopActor (Value) -> Void
     {
         { [self, weak owner] value in if !hasEnded, let owner { body(owner, value) } }
     }
 
-    /// A part of the role may have caused its end and still be running, so the role is released only after the current callback.
+    /// A part of the role may have caused its end and still be running, so the role is released only after the current
+    /// callback.
     package func end(_ role: AnyObject) {
         hasEnded = true
         for timer in timers.values { loop.cancel(timer) }

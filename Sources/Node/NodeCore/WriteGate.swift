@@ -31,12 +31,18 @@ package final class WriteGate: Sendable {
     }
 
     /// Returns the milliseconds for which a write transaction that begins now must wait.
-    package func admit() -> Int { admission.withLock { $0.admit(nowUs: Int(EventLoop.nowNanoseconds() / 1000)) } / 1000 }
+    package func admit() -> Int {
+        admission.withLock { $0.admit(nowUs: Int(EventLoop.nowNanoseconds() / 1000)) } / 1000
+    }
 
     /// Records a DDL statement, which takes about as long again on each slave.
     package func recordDDL(_ position: Position, durationMs: Int) {
         guard durationMs >= Self.longStatementMsMin else { return }
-        longStatements.withLock { if $0.count < Self.longStatementsMax { $0.append(LongStatement(position: position, durationMs: durationMs)) } }
+        longStatements.withLock {
+            if $0.count < Self.longStatementsMax {
+                $0.append(LongStatement(position: position, durationMs: durationMs))
+            }
+        }
     }
 
     /// Returns the long statements after `position`, and forgets the others.

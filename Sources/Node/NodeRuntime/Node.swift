@@ -27,7 +27,8 @@ import StatementGate
 import SystemIO
 import TableChecksums
 
-/// The composition root of a running node. It creates the node's components and stops them. Each component owns its own state.
+/// The composition root of a running node. It creates the node's components and stops them. Each component owns its own
+/// state.
 @LoopActor final class Node: NodeServices {
     private static let tickMs = 1000
     private static let binlogRetryMs = 20
@@ -41,61 +42,120 @@ import TableChecksums
     private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
-    private lazy var addressBook: AddressBook = AddressBook(context.loop, directory: context.directory.path, log: context.log)
+    private lazy var addressBook: AddressBook = AddressBook(
+        context.loop,
+        directory: context.directory.path,
+        log: context.log
+    )
     private(set) lazy var roles: RoleState = RoleState(
-        context, elections: { [unowned self] in elections }, onChange: { [unowned self] in clients.nodeChanged() })
+        context,
+        elections: { [unowned self] in elections },
+        onChange: { [unowned self] in clients.nodeChanged() }
+    )
     private lazy var database: DatabaseSupervisor = DatabaseSupervisor(
-        self, onHalted: { [unowned self] in roleController.databaseHalted() }, onStopped: { [unowned self] in onStopped?() })
-    private lazy var members: MembershipKeeper = MembershipKeeper(self, database) { [unowned self] in roleController.follow($0, elections.epoch) }
+        self,
+        onHalted: { [unowned self] in roleController.databaseHalted() },
+        onStopped: { [unowned self] in onStopped?() }
+    )
+    private lazy var members: MembershipKeeper = MembershipKeeper(self, database) { [unowned self] in
+        roleController.follow($0, elections.epoch)
+    }
     private lazy var changes: MasterChanges = MasterChanges(self, database, members)
     private lazy var roleController: RoleController = RoleController(self, database, members, changes)
     private lazy var leaderSearch: LeaderSearch = LeaderSearch(self, members)
-    private lazy var gateways: GatewayService = GatewayService(self, database) { [unowned self] in reporter.isFirstStartPending }
+    private lazy var gateways: GatewayService = GatewayService(self, database) { [unowned self] in
+        reporter.isFirstStartPending
+    }
     private lazy var unhealthyHandover: UnhealthyMasterHandover = UnhealthyMasterHandover(self, changes)
     private(set) lazy var seriesHandover: OlderSeriesHandover = OlderSeriesHandover(self, changes)
     private lazy var siteHandover: PreferredSiteHandover = PreferredSiteHandover(self, changes)
-    private(set) lazy var configuration: ConfigurationKeeper = ConfigurationKeeper(context, startConfiguration) { [unowned self] in apply($0) }
+    private(set) lazy var configuration: ConfigurationKeeper = ConfigurationKeeper(context, startConfiguration) {
+        [unowned self] in apply($0)
+    }
     private lazy var configurationFollower: ConfigurationFollower = ConfigurationFollower(self)
-    private lazy var configurationLeader: ConfigurationLeader = ConfigurationLeader(self) { [unowned self] request, id, timeoutMs, done in
-        admin.relay.send(.control(request), to: id, for: AdminSender(number: 0, auditName: "node \(context.id)"), withinMs: timeoutMs, done: done)
+    private lazy var configurationLeader: ConfigurationLeader = ConfigurationLeader(self) {
+        [unowned self] request, id, timeoutMs, done in
+        admin.relay.send(
+            .control(request),
+            to: id,
+            for: AdminSender(number: 0, auditName: "node \(context.id)"),
+            withinMs: timeoutMs,
+            done: done
+        )
     }
     private(set) lazy var repositoryTester: RepositoryTester = RepositoryTester(context)
-    private lazy var admin: ClusterAdmin = ClusterAdmin(self, database, changes, reporter, gateways, configurationFollower, configurationLeader)
+    private lazy var admin: ClusterAdmin = ClusterAdmin(
+        self,
+        database,
+        changes,
+        reporter,
+        gateways,
+        configurationFollower,
+        configurationLeader
+    )
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
-        context, duty: { [unowned self] in database.settingsDuty }, mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
+        context,
+        duty: { [unowned self] in database.settingsDuty },
+        mysqlAddress: { [unowned self] in reporter.reachableMySQLAddress },
         changed: { [unowned self] in
             clients.nodeChanged()
             database.importPhaseChanged()
-        })
+        }
+    )
     private(set) lazy var backup: BackupService = BackupService(context, delegate: self)
     private(set) lazy var reporter: NodeReporter = NodeReporter(
-        self, database, members, changes.failoverPause, leaderSearch, gateways, seriesHandover)
+        self,
+        database,
+        members,
+        changes.failoverPause,
+        leaderSearch,
+        gateways,
+        seriesHandover
+    )
     private(set) lazy var peers: PeerService = PeerService(self, members, admin, gateways)
-    private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in elections.address(of: $0) }
-    private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, host: self, admin: admin) { [unowned self] in
+    private(set) lazy var peerQueries: PeerQueries = PeerQueries(context, clients) { [unowned self] in
+        elections.address(of: $0)
+    }
+    private(set) lazy var clientAccess: ClientAccess = ClientAccess(context, on: threads, host: self, admin: admin) {
+        [unowned self] in
         reporter.facts
     }
-    private(set) lazy var elections: ElectionDriver = ElectionDriver(context, for: roleController, seed: .random(in: .min ... .max))
+    private(set) lazy var elections: ElectionDriver = ElectionDriver(
+        context,
+        for: roleController,
+        seed: .random(in: .min ... .max)
+    )
     private(set) lazy var snapshots: SnapshotServer = SnapshotServer(context, for: roles)
     private(set) lazy var verifier: Verifier = Verifier(context, for: roles)
     private(set) lazy var monitor: Monitor = Monitor(context, for: reporter)
     private(set) lazy var liveFeed: LiveFeed = LiveFeed(monitor)
     private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
-    private(set) lazy var definitionMonitor: DefinitionMonitor = DefinitionMonitor(context, verifier) { [unowned self] in
+    private(set) lazy var definitionMonitor: DefinitionMonitor = DefinitionMonitor(context, verifier) {
+        [unowned self] in
         backup.masterMayDifferFromLog(in: $0)
     }
     private(set) lazy var splitParty: SplitParty = SplitParty(
-        context: context, elections: elections, role: { [unowned self] in roles.current },
-        storeList: { [unowned self] list throws(SystemError) in try members.store(list) })
+        context: context,
+        elections: elections,
+        role: { [unowned self] in roles.current },
+        storeList: { [unowned self] list throws(SystemError) in try members.store(list) }
+    )
     private(set) lazy var copyGuard: CopyGuard = CopyGuard(context) { [unowned self] in
         clients.nodeChanged()
         if roleController.hasStarted, (try? process?.restart()) == nil { fail(copyGuard.refusal?.messageText ?? "") }
     }
     private(set) lazy var splitClaimant: SplitClaimant = SplitClaimant(splitParty) { [unowned self] in clients }
-    private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty) { [unowned self] in clients.nodeChanged() }
+    private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty) { [unowned self] in
+        clients.nodeChanged()
+    }
 
     init(
-        _ loop: EventLoop, _ threads: ClientThreads, _ start: StartConfiguration, _ directory: NodeDirectory, address: String, log: NodeLog
+        _ loop: EventLoop,
+        _ threads: ClientThreads,
+        _ start: StartConfiguration,
+        _ directory: NodeDirectory,
+        address: String,
+        log: NodeLog
     ) throws(MembershipFileError) {
         self.threads = threads
         startConfiguration = start
@@ -148,7 +208,8 @@ import TableChecksums
             if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
             verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
             definitionMonitor.tick(
-                slaves: roles.isMaster && database.isServing ? roles.current.master?.slaves.profiles : nil, mayWrite: database.settingsDuty == .master
+                slaves: roles.isMaster && database.isServing ? roles.current.master?.slaves.profiles : nil,
+                mayWrite: database.settingsDuty == .master
             )
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             leaderSearch.tick()
@@ -188,15 +249,20 @@ import TableChecksums
         guard !isFinishing else { return }
         isFinishing = true
         // A clean shutdown of the database would complete the commits that still wait for a quorum.
-        let hasWaiting = context.commitsWaitForQuorum && roles.current.master.map { $0.commitGate.quorumWatermark < $0.logEnd } ?? false
+        let hasWaiting =
+            context.commitsWaitForQuorum
+            && roles.current.master.map { $0.commitGate.quorumWatermark < $0.logEnd } ?? false
         elections.stop()
         roles.current.activeRole?.stop()
         clients.shutDown()
         guard !context.database.isPrivate, case .slave = roles.current, context.database.isUp else {
             return database.stop(killing: hasWaiting || roles.isFencingDatabase)
         }
-        // An external database outlives the node, and would replicate from whichever process binds the node's port next.
-        let timer = context.loop.after(milliseconds: Self.stopReplicaTimeoutMs) { [context] in context.database.control.setTarget(nil) }
+        // An external database outlives the node, and would replicate from whichever process binds the node's port
+        // next.
+        let timer = context.loop.after(milliseconds: Self.stopReplicaTimeoutMs) { [context] in
+            context.database.control.setTarget(nil)
+        }
         LocalBinlogServer.disconnectReplica(context.database) { [self] result in
             context.loop.cancel(timer)
             if case .failure(let error) = result {
@@ -209,7 +275,9 @@ import TableChecksums
 
 extension Node: SessionHost, SessionDelegate {
     var sessionDelegate: (any SessionDelegate)? { self }
-    func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { peerQueries.processes.get { done($0) } }
+    func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
+        peerQueries.processes.get { done($0) }
+    }
 
     func publishFacts() { clients.publishNow() }
     var notReady: ReplyError? { database.notReady }
@@ -223,17 +291,25 @@ extension Node: SessionHost, SessionDelegate {
         guard context.directory.state.hasPartialBinlog else { return done(nil) }
         guard let slave = roles.current.slave else {
             // A takeover completes the binlog.
-            guard EventLoop.nowMs() < untilMs else { return done(ReplyError(.notReady, "this node is changing its role; try again shortly")) }
+            guard EventLoop.nowMs() < untilMs else {
+                return done(ReplyError(.notReady, "this node is changing its role; try again shortly"))
+            }
             context.loop.after(milliseconds: Self.binlogRetryMs) { [self] in prepareBinlog(untilMs: untilMs, done) }
             return
         }
         slave.replica.completeBinlog { problem in
-            done(problem.map { ReplyError(.notReady, "this slave can't start its binlog now: \($0); try again, or ask the master") })
+            done(
+                problem.map {
+                    ReplyError(.notReady, "this slave can't start its binlog now: \($0); try again, or ask the master")
+                }
+            )
         }
     }
 
     func retainedEvents(after position: Position) -> RetainedEvents? {
-        guard roles.current.logHistory?.contains(position) == true, let file = context.replicationLog.committedFile(after: position) else {
+        guard roles.current.logHistory?.contains(position) == true,
+            let file = context.replicationLog.committedFile(after: position)
+        else {
             return nil
         }
         let cursor = LogFileCursor(file, after: position)
@@ -241,9 +317,15 @@ extension Node: SessionHost, SessionDelegate {
     }
 
     func wasRolledBack(_ position: Position) -> Bool { roles.current.logHistory?.contradicts(position) ?? false }
-    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { peers.perform(kill, done: done) }
+    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
+        peers.perform(kill, done: done)
+    }
 
-    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) {
+    func serverStateChanged(
+        _ assignments: [GlobalAssignment],
+        by author: String,
+        _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
+    ) {
         database.globals.record(assignments, by: author) { [self] error in database.reloadDefaults { done(error) } }
     }
 
@@ -274,7 +356,12 @@ extension Node: MasterDelegate {
     /// Exits the process, unless this node has already resigned as master, which it does if other nodes can take over.
     func failedToLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
         guard isLeading(as: master) else { return }
-        fail("this node can't be master: \(problem.explanation); check that the data directory has space and belongs to the user that runs ddbnode")
+        fail(
+            """
+            this node can't be master: \(problem.explanation); check that the data directory has space and belongs to \
+            the user that runs ddbnode
+            """
+        )
     }
 }
 
@@ -297,7 +384,11 @@ extension Node: BackupDelegate {
     var liveMaster: NodeID? { roles.liveMaster }
 
     func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable (AdminReply?) -> Void) {
-        admin.relay.send(.control(.backup(request)), to: node, for: AdminSender(number: 0, auditName: "node \(context.id)")) { result in
+        admin.relay.send(
+            .control(.backup(request)),
+            to: node,
+            for: AdminSender(number: 0, auditName: "node \(context.id)")
+        ) { result in
             if case .success(.control(let reply)) = result { done(reply) } else { done(nil) }
         }
     }

@@ -31,7 +31,8 @@ import Telemetry
     var endpoints = EndpointVariables()
     /// A message for `health`, if the HTTP port was bound but accepting connections on it could not be started.
     var httpProblem: String?
-    /// Whether the statements and scripts of a new cluster have yet to finish. Until then, drivers are admitted only through the Unix socket.
+    /// Whether the statements and scripts of a new cluster have yet to finish. Until then, drivers are admitted only
+    /// through the Unix socket.
     var isFirstStartPending: Bool { hasFirstStartWork && !context.isWitness && roles.current.slave == nil }
     var hasFirstStartWork: Bool = false
 
@@ -49,8 +50,13 @@ import Telemetry
     private let startedAtUnixMs: Int = Int(WallClock.unixTimeMs())
 
     init(
-        _ node: any NodeServices, _ supervisor: DatabaseSupervisor, _ membership: MembershipKeeper, _ failoverPause: FailoverPause,
-        _ leaderSearch: LeaderSearch, _ gateways: GatewayService, _ seriesHandover: OlderSeriesHandover
+        _ node: any NodeServices,
+        _ supervisor: DatabaseSupervisor,
+        _ membership: MembershipKeeper,
+        _ failoverPause: FailoverPause,
+        _ leaderSearch: LeaderSearch,
+        _ gateways: GatewayService,
+        _ seriesHandover: OlderSeriesHandover
     ) {
         self.seriesHandover = seriesHandover
         self.node = node
@@ -69,24 +75,37 @@ import Telemetry
     private var isAutoFailoverActive: Bool { context.hasAutomaticFailover && !isFailoverPaused }
 
     var reachableMySQLAddress: NodeAddress? {
-        mysqlAddress.map { $0.isWildcard ? NodeAddress(host: NodeAddress(context.advertisedAddress)?.host ?? $0.host, port: $0.port) : $0 }
+        mysqlAddress.map {
+            $0.isWildcard
+                ? NodeAddress(host: NodeAddress(context.advertisedAddress)?.host ?? $0.host, port: $0.port) : $0
+        }
     }
 
     /// The reason why this node has no part in the cluster that serves.
-    private var absenceError: ReplyError? { node.copyGuard.refusal ?? membership.removalError ?? node.splitResponder.exclusionError }
+    private var absenceError: ReplyError? {
+        node.copyGuard.refusal ?? membership.removalError ?? node.splitResponder.exclusionError
+    }
 
     var servesReads: Bool { supervisor.isServing && context.probe.healthProblem == nil }
 
     // MARK: Sessions
 
     var facts: NodeFacts {
-        var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.advertisedAddress)
+        var facts = NodeFacts(
+            settings,
+            id: context.id,
+            uuid: context.directory.state.uuid,
+            address: context.advertisedAddress
+        )
         facts.statementRole = roles.current.statementRole
         facts.reportedRole = roles.reportedRole
         facts.roleChangeCount = roles.roleChangeCount
-        // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
+        // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a
+        // later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
-        if roles.isMaster, let master = roles.current.master { (facts.term, facts.termStart) = (master.term, master.termStart) }
+        if roles.isMaster, let master = roles.current.master {
+            (facts.term, facts.termStart) = (master.term, master.termStart)
+        }
         facts.masterPortAddress = masterPortAddress
         facts.masterMySQLAddress = masterMySQLAddress
         facts.masterAddress = roles.masterAddress
@@ -117,31 +136,41 @@ import Telemetry
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
             StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name),
             StatusField("address", context.advertisedAddress), StatusField("site", settings.site),
-            StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
-            StatusField("master", roles.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
+            StatusField("mysql", mysqlAddress?.description ?? "off"),
+            StatusField("http", httpAddress?.description ?? "off"), StatusField("master", roles.masterDescription),
+            StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
             StatusField("protocol", ProtocolVersion.newestSupported.number),
             StatusField("protocol.cluster", value: clusterVersion.map { .number(Int($0.number)) } ?? .text("-")),
         ]
         let database = [
             StatusField("database", context.isWitness ? "none" : context.database.isUp ? "up" : "down"),
-            StatusField("database.mode", settings.database.mode.rawValue), StatusField("database.version", supervisor.version),
-            StatusField("database.corrections", supervisor.driftMonitor.correctionCount), StatusField("members", members.isEmpty ? "-" : members),
-            StatusField("failover", failoverDescription), StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
+            StatusField("database.mode", settings.database.mode.rawValue),
+            StatusField("database.version", supervisor.version),
+            StatusField("database.corrections", supervisor.driftMonitor.correctionCount),
+            StatusField("members", members.isEmpty ? "-" : members), StatusField("failover", failoverDescription),
+            StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
         ]
         let pool = clients.sharedState.poolUsage
         let tls = settings.tls.clientEncryption.rawValue
         let access = [
-            StatusField("tls", context.certificateDaysLeft.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls),
-            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.loginQueue.guessingSummary),
-            StatusField("clients", clients.sharedState.slots.clientCount), StatusField("clients.max", settings.limits.connectionsMax),
-            StatusField("pool.in_use", pool.inUse), StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
+            StatusField(
+                "tls",
+                context.certificateDaysLeft.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls
+            ),
+            StatusField("authentication", authenticationDescription),
+            StatusField("guessing", clients.loginQueue.guessingSummary),
+            StatusField("clients", clients.sharedState.slots.clientCount),
+            StatusField("clients.max", settings.limits.connectionsMax), StatusField("pool.in_use", pool.inUse),
+            StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
             StatusField("pool.max", settings.pool.connectionsMax), StatusField("health", value: .health(health)),
         ]
         let firstStart = isFirstStartPending ? [StatusField("first_start", "pending")] : []
-        let importing = node.importKeeper.phase.isActive ? [StatusField("import", node.importKeeper.phase.rawValue)] : []
+        let importing =
+            node.importKeeper.phase.isActive ? [StatusField("import", node.importKeeper.phase.rawValue)] : []
         return [
-            identity, firstStart, importing, node.backup.statusFields, database, roles.current.activeRole?.statusFields ?? [],
-            node.verifier.statusFields, node.definitionMonitor.statusFields, [CutOffAlarm(context).statusField], access,
+            identity, firstStart, importing, node.backup.statusFields, database,
+            roles.current.activeRole?.statusFields ?? [], node.verifier.statusFields,
+            node.definitionMonitor.statusFields, [CutOffAlarm(context).statusField], access,
         ].flatMap {
             $0
         }
@@ -158,27 +187,41 @@ import Telemetry
         let voters = memberSet.voters.count
         let holders = memberSet.dataVoters.count
         if isFailoverPaused { return "paused: no other node takes over by itself until .resume" }
-        if context.hasAutomaticFailover { return "automatic: \(memberSet.majoritySize) of \(voters) nodes must be able to reach each other" }
-        if settings.failover.mode == .manual { return "manual (failover.mode is manual): run .promote on the node that should become master" }
+        if context.hasAutomaticFailover {
+            return "automatic: \(memberSet.majoritySize) of \(voters) nodes must be able to reach each other"
+        }
+        if settings.failover.mode == .manual {
+            return "manual (failover.mode is manual): run .promote on the node that should become master"
+        }
         if !context.database.isPrivate { return "manual: the database is external" }
         if voters < 2 { return "none: there is one voting node" }
         guard voters > 2 else {
-            return "manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
-                + "add a third node or a witness, or run .promote"
+            return
+                """
+                manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over \
+                by itself; add a third node or a witness, or run .promote
+                """
         }
-        return "manual: with replication.acks for \(context.electionRules.guaranteedCopies(memberSet)) of \(holders) nodes an elected master "
-            + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
+        return
+            """
+            manual: with replication.acks for \(context.electionRules.guaranteedCopies(memberSet)) of \(holders) nodes \
+            an elected master may lack acknowledged writes; raise it, or set failover.mayLoseWrites
+            """
     }
 
     private var authenticationDescription: String {
         guard settings.authentication == .none, !context.isWitness else {
             let seesAddresses = context.isWitness || context.database.server?.acceptsProxyHeaders ?? true
             return seesAddresses
-                ? settings.authentication.rawValue : "accounts, matched as if every client came from this node: see proxy_protocol_networks"
+                ? settings.authentication.rawValue
+                : "accounts, matched as if every client came from this node: see proxy_protocol_networks"
         }
         return context.database.isPrivate
             ? "none: any client that reaches this port can run SQL, as an account without administrative privileges"
-            : "none: any client of this port can run SQL as the node's own account in the external database, limited only by the statement gate"
+            : """
+            none: any client of this port can run SQL as the node's own account in the external database, limited only \
+            by the statement gate
+            """
     }
 
     // MARK: Health
@@ -199,22 +242,30 @@ import Telemetry
 
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
-        // A node that hears a forced master and does not follow it finds no master, but must not advise a second forced promotion.
-        let masterSearch: String? = node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
+        // A node that hears a forced master and does not follow it finds no master, but must not advise a second forced
+        // promotion.
+        let masterSearch: String? =
+            node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
         let cluster: [String?] = [
-            membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem, clients.sharedState.shortageMessage,
-            node.splitClaimant.healthProblem, masterSearch, seriesHandover.healthProblem, clients.sharedState.watchdog.healthProblem,
+            membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem,
+            clients.sharedState.shortageMessage, node.splitClaimant.healthProblem, masterSearch,
+            seriesHandover.healthProblem, clients.sharedState.watchdog.healthProblem,
         ]
         let services: [String?] = [
-            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
-            CutOffAlarm(context).healthProblem, node.monitor.healthProblem, httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
+            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure,
+            AuditLog.slowQueryLog.writeFailure, CutOffAlarm(context).healthProblem, node.monitor.healthProblem,
+            httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
             node.monitor.activity.blocking?.sentence,
         ]
         let rest: [String?] = [
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
             isFailoverPaused ? "Automatic failover is paused: run .resume." : nil,
             roles.isMaster && !settings.failover.votes
-                ? "This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it vote." : nil,
+                ? """
+                This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it \
+                vote.
+                """
+                : nil,
         ]
         let drift: [String?] = supervisor.driftMonitor.healthProblems
         return (cluster + drift + services + supervisor.healthProblems + rest).compactMap { $0 }
@@ -222,11 +273,16 @@ import Telemetry
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.
     private var diskWarning: String? {
-        guard let space = context.probe.diskSpace, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.healthProblem == nil
+        guard let space = context.probe.diskSpace, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin),
+            context.probe.healthProblem == nil
         else {
             return nil
         }
-        return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: free up space before writes stop."
+        return
+            """
+            The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: free up space before \
+            writes stop.
+            """
     }
 
     private var roleHealth: Health {
@@ -237,10 +293,15 @@ import Telemetry
                 ? "It hands over to an up-to-date slave whose database works; .nodes shows their states."
                 : isFailoverPaused
                     ? "It hands over after ddbnode resume."
-                    : "There is no automatic failover: find out what blocks the database, or stop this node and promote a slave."
+                    : """
+                    There is no automatic failover: find out what blocks the database, or stop this node and promote a \
+                    slave.
+                    """
             return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
-        guard let notReady = supervisor.notReady else { return roles.current.activeRole?.health ?? .problem("Starting.") }
+        guard let notReady = supervisor.notReady else {
+            return roles.current.activeRole?.health ?? .problem("Starting.")
+        }
         // The role's health message may say what the node is waiting for.
         let detail = !roles.isMaster || context.commitsWaitForQuorum ? roles.current.activeRole?.health.text : nil
         return .problem(["Not serving: \(notReady.messageText).", detail].compactMap { $0 }.joined(separator: " "))
@@ -254,7 +315,9 @@ extension NodeReporter: MonitoredNode {
     var hasDataDifferences: Bool { node.verifier.differencesMessage != nil }
     var verificationMetrics: VerificationMetrics? { context.isWitness ? nil : node.verifier.metrics }
     var journal: JournalIndex? { roles.current.slave?.journal.index }
-    var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
+    var redundancy: Redundancy? {
+        roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil
+    }
     func storePauseState(pausedFor master: NodeID?) -> Bool { failoverPause.store(pausedFor: master) }
 
     var report: NodeReport {
@@ -266,7 +329,9 @@ extension NodeReporter: MonitoredNode {
         report.id = Int(context.id.rawValue)
         report.epoch = Int(clamping: elections.epoch.rawValue)
         report.role = roles.reportedRole
-        report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
+        report.state =
+            context.isStopping
+            ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
         if context.directory.state.isCopy { report.state = .copy }
         let health = self.health
         report.features = Feature.all
@@ -286,7 +351,8 @@ extension NodeReporter: MonitoredNode {
         report.httpURL = httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
         report.isDatabaseHealthy = context.database.isUp && probe.healthProblem == nil
         report.databaseUnresponsiveMs = probe.unansweredPingMs
-        report.isServing = supervisor.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
+        report.isServing =
+            supervisor.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
         if isFirstStartPending { report.isServing = false }
         report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
         if report.acceptsWrites, let refusal = node.importKeeper.writeRefusal {
@@ -308,20 +374,27 @@ extension NodeReporter: MonitoredNode {
             report.failuresTolerated =
                 isAutoFailoverActive
                 ? redundancy.failuresTolerated(
-                    in: memberSet, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
+                    in: memberSet,
+                    copies: master.commitGate.requiredCopies,
+                    inSync: master.inSyncTracker.requiredNodes
+                ) : 0
         }
         if let slave = roles.current.slave, report.isServing {
             report.isSynchronous = report.isInContactWithMaster && slave.isSynchronous
             (report.lagMs, report.lagBytes) =
-                report.isInContactWithMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
+                report.isInContactWithMaster
+                ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
         }
         return report
     }
 
     /// Returns the address as text, with a wildcard host replaced by the node's advertised host.
     private func replacingWildcardHost(_ address: NodeAddress) -> String {
-        NodeAddress(host: address.isWildcard ? NodeAddress(context.advertisedAddress)?.host ?? address.host : address.host, port: address.port)
-            .description
+        NodeAddress(
+            host: address.isWildcard ? NodeAddress(context.advertisedAddress)?.host ?? address.host : address.host,
+            port: address.port
+        )
+        .description
     }
 
     private var progressMessage: String {
@@ -331,7 +404,8 @@ extension NodeReporter: MonitoredNode {
             node.verifier.progressText.map { "Verifying: \($0)." }, node.backup.summary,
             roles.isMaster ? node.monitor.activity.schemaChangeText : nil,
             roles.current.master?.throttle.failoverEstimateMs.flatMap {
-                $0 < Self.slowFailoverMs ? nil : "A failover would take about \($0 / 1000) s now, because the slaves are still applying."
+                $0 < Self.slowFailoverMs
+                    ? nil : "A failover would take about \($0 / 1000) s now, because the slaves are still applying."
             },
         ]
         return all.compactMap { $0 }.joined(separator: " ")

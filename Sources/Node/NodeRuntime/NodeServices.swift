@@ -15,7 +15,8 @@ import Snapshots
     func becameReady()
     /// Ends the process with an error.
     func fail(_ reason: String)
-    /// Restarts the process with the cluster's former values, if this start has tried new ones. Returns true if it does.
+    /// Restarts the process with the cluster's former values, if this start has tried new ones. Returns true if it
+    /// does.
     func retryStart(after reason: String) -> Bool
     func shutDown()
     func restart() throws(ReplyError)

@@ -3,8 +3,8 @@
 ///     checked 57 1a2b3c4d
 ///     uuid=…
 ///
-/// The header is optional, so a file in which the word `checked` is corrupt is read as having no header. The file's own parser must
-/// then reject that first line.
+/// The header is optional, so a file in which the word `checked` is corrupt is read as having no header. The file's own
+/// parser must then reject that first line.
 package enum ChecksummedText {
     private static let headerPrefix = "checked "
 
@@ -16,13 +16,16 @@ package enum ChecksummedText {
         package var description: String {
             switch self {
             case .badLine: "its first line, which holds the length and checksum, is damaged"
-            case .length(let bytes, let expected): "it should have \(expected) bytes after its first line, but has \(bytes)"
+            case .length(let bytes, let expected):
+                "it should have \(expected) bytes after its first line, but has \(bytes)"
             case .checksum: "its bytes don't match its checksum"
             }
         }
     }
 
-    package static func addingHeader(_ text: String) -> String { "\(headerPrefix)\(text.utf8.count) \(checksum(text))\n\(text)" }
+    package static func addingHeader(_ text: String) -> String {
+        "\(headerPrefix)\(text.utf8.count) \(checksum(text))\n\(text)"
+    }
 
     /// CRC-32 as eight hexadecimal digits.
     package static func checksum(_ text: String) -> String {
@@ -35,12 +38,18 @@ package enum ChecksummedText {
     package static func verifiedText(of bytes: [UInt8]) throws(VerificationError) -> String? {
         guard bytes.starts(with: headerPrefix.utf8) else { return nil }
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { throw .badLine }
-        let fields = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
-        guard fields.count == 3, let count = Int(fields[1]), "\(count)" == fields[1], fields[2].utf8.count == 8 else { throw .badLine }
+        let fields = String(decoding: bytes[..<end], as: UTF8.self).split(
+            separator: " ",
+            omittingEmptySubsequences: false
+        )
+        guard fields.count == 3, let count = Int(fields[1]), "\(count)" == fields[1], fields[2].utf8.count == 8 else {
+            throw .badLine
+        }
         let rest = bytes[(end + 1)...]
         guard rest.count == count else { throw .length(rest.count, expected: count) }
         let text = String(decoding: rest, as: UTF8.self)
-        // The checksum is computed after decoding, which replaces invalid UTF-8. Invalid UTF-8 therefore causes a checksum mismatch.
+        // The checksum is computed after decoding, which replaces invalid UTF-8. Invalid UTF-8 therefore causes a
+        // checksum mismatch.
         guard checksum(text) == fields[2] else { throw .checksum }
         return text
     }

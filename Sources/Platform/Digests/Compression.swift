@@ -12,7 +12,13 @@ package enum Compression {
         var failed = false
         let out = [UInt8](unsafeUninitializedCapacity: bytes.count) { room, done in
             failed =
-                compress2(room.baseAddress, &count, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), UInt(bytes.count), Z_BEST_SPEED) != Z_OK
+                compress2(
+                    room.baseAddress,
+                    &count,
+                    bytes.baseAddress?.assumingMemoryBound(to: UInt8.self),
+                    UInt(bytes.count),
+                    Z_BEST_SPEED
+                ) != Z_OK
             done = failed ? 0 : Int(count)
         }
         return failed ? nil : out
@@ -33,7 +39,8 @@ package enum Compression {
     /// Decompresses the part of a binlog event that `log_bin_compress` has compressed.
     package static func inflatedEventPart(_ part: [UInt8]) -> [UInt8]? {
         // The first byte has the number of bytes of the plain length, which is big-endian.
-        guard let first = part.first, (0x81...0x84).contains(first), case let end = 1 + Int(first & 7), end < part.count else { return nil }
+        guard let first = part.first, (0x81...0x84).contains(first), case let end = 1 + Int(first & 7), end < part.count
+        else { return nil }
         let count: Int = part[1..<end].reduce(0) { $0 << 8 | Int($1) }
         return count < 1 << 30 ? inflated(Array(part[end...]), count: count) : nil
     }

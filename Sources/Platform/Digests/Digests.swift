@@ -47,7 +47,11 @@ package enum Digests {
         let digits = String(text).utf8.filter { $0 != UInt8(ascii: "=") }
         let filling = (4 - digits.count % 4) % 4
         var bytes = [UInt8](repeating: 0, count: digits.count / 4 * 3 + 3)
-        let count = EVP_DecodeBlock(&bytes, digits + [UInt8](repeating: UInt8(ascii: "="), count: filling), Int32(digits.count + filling))
+        let count = EVP_DecodeBlock(
+            &bytes,
+            digits + [UInt8](repeating: UInt8(ascii: "="), count: filling),
+            Int32(digits.count + filling)
+        )
         return count >= 0 ? Array(bytes.prefix(Int(count) - filling)) : nil
     }
 
@@ -86,7 +90,8 @@ package enum Digests {
         return UInt32(truncatingIfNeeded: value)
     }
 
-    /// Verifies a `mysql_native_password` response as MariaDB does: it must equal SHA1(p) xor SHA1(salt + SHA1(SHA1(p))).
+    /// Verifies a `mysql_native_password` response as MariaDB does: it must equal SHA1(p) xor SHA1(salt +
+    /// SHA1(SHA1(p))).
     package static func verifiesNativePassword(_ password: [UInt8], salt: [UInt8], response: [UInt8]) -> Bool {
         guard response.count == 20 else { return password.isEmpty && response.isEmpty }
         let once = sha1(password)

@@ -2,8 +2,8 @@ import CXXHash
 
 /// An incremental 128-bit XXH3 hash. Only one thread may use it at a time.
 ///
-/// It detects lost, corrupted or reordered data far more cheaply than a cryptographic digest, but does not protect against forgery.
-/// Source: https://github.com/Cyan4973/xxHash
+/// It detects lost, corrupted or reordered data far more cheaply than a cryptographic digest, but does not protect
+/// against forgery. Source: https://github.com/Cyan4973/xxHash
 package final class StreamHash: @unchecked Sendable {
     private let state: OpaquePointer?
     private var isValid: Bool
@@ -30,5 +30,7 @@ package final class StreamHash: @unchecked Sendable {
 
 extension Digests {
     /// The 64-bit XXH3 hash. With the previous hash as its seed, it covers a sequence of buffers without any state.
-    package static func xxh3(_ bytes: UnsafeRawBufferPointer, seed: UInt64) -> UInt64 { XXH3_64bits_withSeed(bytes.baseAddress, bytes.count, seed) }
+    package static func xxh3(_ bytes: UnsafeRawBufferPointer, seed: UInt64) -> UInt64 {
+        XXH3_64bits_withSeed(bytes.baseAddress, bytes.count, seed)
+    }
 }

@@ -4,8 +4,8 @@ package import SystemIO
 
 /// A connected stream socket on an event loop, with buffered writes, back-pressure and pausable reads.
 ///
-/// Writes are batched until the end of the loop iteration and sent with one system call. The output buffer is unbounded, so a handler must
-/// stop producing while `isOutputFull` is true and resume in `outputDrained()`.
+/// Writes are batched until the end of the loop iteration and sent with one system call. The output buffer is
+/// unbounded, so a handler must stop producing while `isOutputFull` is true and resume in `outputDrained()`.
 package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The maximum number of reads per readiness event, so that one busy peer does not starve the others.
     private static let readsPerEvent = 4
@@ -22,9 +22,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The TLS layer between this channel and its socket, or nil for a plaintext connection.
     package private(set) var transport: (any Transport)?
     private var pendingPlaintext: [UInt8] = []
-    /// Creates a transport if the peer opens with a TLS record. Nil after the first bytes have arrived, or if TLS is not offered.
+    /// Creates a transport if the peer opens with a TLS record. Nil after the first bytes have arrived, or if TLS is
+    /// not offered.
     package var makeTLSTransport: (() -> (any Transport)?)?
-    /// Whether the peer initiated TLS. The handshake then runs on the handshake thread, so that clients cannot stall the loop with handshakes.
+    /// Whether the peer initiated TLS. The handshake then runs on the handshake thread, so that clients cannot stall
+    /// the loop with handshakes.
     private var isTLSServer = false
     /// Whether a step is running on the handshake thread. Reading is suspended meanwhile.
     private var isHandshakeRunning = false
@@ -40,7 +42,8 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     /// `isOutputFull` is true above this many unsent bytes. `outputDrained()` is called when they fall to half of it.
     package var highWaterBytes: Int = 1 << 20
-    /// A limit on unsent output, shared with other channels. While it is exhausted, `isOutputFull` is true above `smallBufferBytes`.
+    /// A limit on unsent output, shared with other channels. While it is exhausted, `isOutputFull` is true above
+    /// `smallBufferBytes`.
     package var outputBudget: OutputBudget? {
         didSet {
             oldValue?.adjustUsedBytes(-bytesChargedToBudget)
@@ -54,9 +57,12 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package private(set) var outputStalledSinceMs: Int?
 
     /// While this is above 0, output stays in the buffer.
-    package var outputHoldCount: Int = 0 { didSet { if outputHoldCount == 0, isOpen, unsentBytes > 0 { scheduleFlush() } } }
+    package var outputHoldCount: Int = 0 {
+        didSet { if outputHoldCount == 0, isOpen, unsentBytes > 0 { scheduleFlush() } }
+    }
 
-    /// Takes ownership of the descriptor, which must be a connected stream socket. It may be in blocking mode, as libmariadb's are.
+    /// Takes ownership of the descriptor, which must be a connected stream socket. It may be in blocking mode, as
+    /// libmariadb's are.
     package init(_ loop: EventLoop, _ descriptor: Int32) {
         self.loop = loop
         self.descriptor = descriptor
@@ -76,12 +82,15 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package func startTLS(by transport: any Transport) {
         self.transport = transport
         startHandshakeTimeout()
-        do throws(TransportError) { try transport.beginHandshake(into: &outputBuffer) } catch { return tearDown(.tlsFailed(error)) }
+        do throws(TransportError) { try transport.beginHandshake(into: &outputBuffer) } catch {
+            return tearDown(.tlsFailed(error))
+        }
         scheduleFlush()
     }
 
     /// Starts TLS as the accepting side.
-    /// - Parameter bytes: The input that followed the peer's TLS request. An attacker may have injected it, so it is never treated as plaintext.
+    /// - Parameter bytes: The input that followed the peer's TLS request. An attacker may have injected it, so it is
+    ///   never treated as plaintext.
     package func acceptTLS(by transport: any Transport, _ bytes: [UInt8]) {
         self.transport = transport
         isTLSServer = true
@@ -134,13 +143,17 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package func replaceHandler(to handler: any ChannelHandler) { self.handler = handler }
 
-    /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed. Unsent data is
-    /// dropped, and the handler is not notified.
+    /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed.
+    /// Unsent data is dropped, and the handler is not notified.
     package func detachConnection() -> Connection? {
         guard isOpen, let watchID else { return nil }
         loop.unwatch(watchID, descriptor)
         // Keep pending TLS records: without them, the peer could not decrypt later ones.
-        let given = Connection(descriptor, transport, unsent: transport == nil ? [] : Array(outputBuffer[sentOffset...]))
+        let given = Connection(
+            descriptor,
+            transport,
+            unsent: transport == nil ? [] : Array(outputBuffer[sentOffset...])
+        )
         descriptor = -1
         transport = nil
         self.watchID = nil
@@ -160,9 +173,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package var unsentBytes: Int { outputBuffer.count - sentOffset + pendingPlaintext.count }
 
-    /// Whether the producer should pause. After this returns true, the handler's `outputDrained()` is called once the buffer has drained.
+    /// Whether the producer should pause. After this returns true, the handler's `outputDrained()` is called once the
+    /// buffer has drained.
     package var isOutputFull: Bool {
-        let isFull = unsentBytes > highWaterBytes || unsentBytes > Self.smallBufferBytes && outputBudget?.isExhausted ?? false
+        let isFull =
+            unsentBytes > highWaterBytes || unsentBytes > Self.smallBufferBytes && outputBudget?.isExhausted ?? false
         if isFull { wasFull = true }
         return isFull
     }
@@ -189,8 +204,8 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package func write(_ bytes: UnsafeRawBufferPointer) { write { $0.append(contentsOf: bytes) } }
 
     private func scheduleFlush() {
-        // A full buffer is flushed immediately instead of at the end of the loop iteration. Otherwise a handler that writes until the buffer
-        // is full would never see it drain.
+        // A full buffer is flushed immediately instead of at the end of the loop iteration. Otherwise a handler that
+        // writes until the buffer is full would never see it drain.
         if isOutputFull, !watchedEvents.contains(.writable) { flush() }
         guard isOpen, !isFlushScheduled, !watchedEvents.contains(.writable) else { return }
         isFlushScheduled = true
@@ -211,7 +226,12 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         guard encryptPendingPlaintext() else { return }
         while sentOffset < outputBuffer.count {
             let count = outputBuffer.withUnsafeBytes {
-                send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Self.sendFlags)
+                send(
+                    descriptor,
+                    $0.baseAddress.map { $0 + sentOffset },
+                    outputBuffer.count - sentOffset,
+                    Self.sendFlags
+                )
             }
             if count < 0 {
                 if errno == EINTR { continue }
@@ -282,8 +302,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package func handleReadiness(_ ready: Readiness) {
         if ready.contains(.readable) || (ready.contains(.hangUp) && shouldRead) { readAvailable() }
         if isOpen, ready.contains(.writable) { flush() }
-        // epoll repeats errors and hang-ups as long as the descriptor is watched, so the channel must close here or the loop would spin.
-        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !shouldRead || ready.contains(.error) { tearDown(closeReasonFromSocket()) }
+        // epoll repeats errors and hang-ups as long as the descriptor is watched, so the channel must close here or the
+        // loop would spin.
+        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !shouldRead || ready.contains(.error) {
+            tearDown(closeReasonFromSocket())
+        }
     }
 
     private func readAvailable() {
@@ -294,7 +317,8 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
                 processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }
             } else if count == 0 {
-                // A TLS peer ends its input with close_notify. An EOF without it may have truncated a request, so treat that as a lost connection.
+                // A TLS peer ends its input with close_notify. An EOF without it may have truncated a request, so treat
+                // that as a lost connection.
                 if let transport, transport.isHandshakeComplete { return tearDown(.closedByPeer) }
                 endInput()
             } else if errno == EAGAIN {
@@ -310,13 +334,18 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     private func processInput(_ bytes: UnsafeRawBufferPointer) {
         if let makeTLSTransport {
             self.makeTLSTransport = nil
-            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = makeTLSTransport() { return acceptTLS(by: offered, Array(bytes)) }
+            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = makeTLSTransport() {
+                return acceptTLS(by: offered, Array(bytes))
+            }
         }
         guard let transport else { return handler?.received(bytes) ?? () }
         if isTLSServer, !transport.isHandshakeComplete { return runHandshakeStep(transport, Array(bytes)) }
         do throws(TransportError) {
             let found = try transport.decrypt(bytes, into: loop.plaintextBuffer, answering: &outputBuffer)
-            deliverPlaintext(UnsafeRawBufferPointer(rebasing: loop.plaintextBuffer[..<found.count]), isLast: found.isEndOfStream)
+            deliverPlaintext(
+                UnsafeRawBufferPointer(rebasing: loop.plaintextBuffer[..<found.count]),
+                isLast: found.isEndOfStream
+            )
         } catch {
             sendAlertAndClose(error)
         }
@@ -334,7 +363,9 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     }
 
     private func endInput() {
-        if let transport, !transport.isHandshakeComplete { return fail(TransportError("the peer closed the connection during the TLS handshake")) }
+        if let transport, !transport.isHandshakeComplete {
+            return fail(TransportError("the peer closed the connection during the TLS handshake"))
+        }
         hasInputEnded = true
         setInterest(.readable, false)
         handler?.inputEnded()
@@ -349,8 +380,8 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     // MARK: Peer liveness
 
-    /// Checks periodically whether the peer has closed its socket completely, and then closes the channel even if requests are pending.
-    /// Call after `inputEnded()`, which does not distinguish a close from a half-close.
+    /// Checks periodically whether the peer has closed its socket completely, and then closes the channel even if
+    /// requests are pending. Call after `inputEnded()`, which does not distinguish a close from a half-close.
     package func closeWhenPeerIsGone() {
         guard isOpen else { return }
         KeepAlive.forHalfClosedPeer.set(on: descriptor)
@@ -373,13 +404,17 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package func closeWhenSent() {
         guard isOpen, !closesWhenSent else { return }
         closesWhenSent = true
-        // If an incoming TLS handshake is unfinished, close now: a final message is not worth the cost of the handshake.
-        if unsentBytes == 0 || isTLSServer && transport?.isHandshakeComplete == false { return tearDown(.closedLocally) }
+        // If an incoming TLS handshake is unfinished, close now: a final message is not worth the cost of the
+        // handshake.
+        if unsentBytes == 0 || isTLSServer && transport?.isHandshakeComplete == false {
+            return tearDown(.closedLocally)
+        }
         // The timer retains the channel, which must not be released before it is closed.
         loop.after(milliseconds: Self.closeTimeoutMs) { self.close() }
     }
 
-    /// Makes one attempt to send a final message before `close()`. Bytes that the kernel does not accept immediately are lost.
+    /// Makes one attempt to send a final message before `close()`. Bytes that the kernel does not accept immediately
+    /// are lost.
     package func sendBestEffort(_ bytes: [UInt8]) {
         guard isOpen, unsentBytes == 0, transport == nil else { return }
         _ = bytes.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Self.sendFlags) }

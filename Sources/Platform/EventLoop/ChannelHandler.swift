@@ -24,7 +24,8 @@ package protocol ChannelHandler: AnyObject {
     func received(_ bytes: UnsafeRawBufferPointer)
     /// The peer will send no more data, but may still read.
     func inputEnded()
-    /// The output buffer was full and has fallen to half of `highWaterBytes`. May be called reentrantly, from within `Channel.write`.
+    /// The output buffer was full and has fallen to half of `highWaterBytes`. May be called reentrantly, from within
+    /// `Channel.write`.
     func outputDrained()
     /// The descriptor was closed. No further events follow.
     func channelClosed(_ end: ChannelCloseReason)

@@ -10,11 +10,16 @@ package final class Dialer: DescriptorWatcher {
     private var timeoutTimer: TimerID?
     private var done: ((Result<Int32, SystemError>) -> Void)?
 
-    /// Tries each address of `host` in turn, within a total of `timeoutMs`. Calls `done` once unless `cancel()` is called first. On
-    /// success, `owner` takes ownership of the connected, non-blocking socket. If `owner` has been released, the socket is closed and
-    /// `done` is not called.
+    /// Tries each address of `host` in turn, within a total of `timeoutMs`. Calls `done` once unless `cancel()` is
+    /// called first. On success, `owner` takes ownership of the connected, non-blocking socket. If `owner` has been
+    /// released, the socket is closed and `done` is not called.
     package init<Owner: AnyObject>(
-        _ loop: EventLoop, for owner: Owner, host: String, port: UInt16, _ policy: HostAddresses.Policy = .lookUpFirst, timeoutMs: Int,
+        _ loop: EventLoop,
+        for owner: Owner,
+        host: String,
+        port: UInt16,
+        _ policy: HostAddresses.Policy = .lookUpFirst,
+        timeoutMs: Int,
         done: @escaping (Owner, Result<Int32, SystemError>) -> Void
     ) {
         self.loop = loop
@@ -22,7 +27,9 @@ package final class Dialer: DescriptorWatcher {
             if let owner { return done(owner, result) }
             if case .success(let descriptor) = result { close(descriptor) }
         }
-        timeoutTimer = loop.after(milliseconds: timeoutMs) { [weak self] in self?.finish(.failure(SystemError("connect", ETIMEDOUT))) }
+        timeoutTimer = loop.after(milliseconds: timeoutMs) { [weak self] in
+            self?.finish(.failure(SystemError("connect", ETIMEDOUT)))
+        }
         HostAddresses.shared.resolve(host, policy, on: loop) { [weak self] result in
             self?.handleResolution(result.map { $0.compactMap { Resolver.address(numeric: $0, port: port) } })
         }
@@ -40,12 +47,18 @@ package final class Dialer: DescriptorWatcher {
 
     private func tryNextAddress(after failure: SystemError) {
         guard let address = remainingAddresses.popFirst() else { return finish(.failure(failure)) }
-        descriptor = socket(address.family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        descriptor = socket(
+            address.family,
+            Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue),
+            0
+        )
         guard descriptor >= 0 else { return finish(.failure(SystemError("socket"))) }
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
         KeepAlive.forOutgoing.set(on: descriptor)
-        if address.withPointer({ connect(descriptor, $0, $1) }) != 0, errno != EINPROGRESS { return abandonAttempt(SystemError("connect")) }
+        if address.withPointer({ connect(descriptor, $0, $1) }) != 0, errno != EINPROGRESS {
+            return abandonAttempt(SystemError("connect"))
+        }
         do { watchID = try loop.watch(descriptor, for: .writable, self) } catch { abandonAttempt(error) }
     }
 

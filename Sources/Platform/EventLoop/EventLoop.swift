@@ -18,7 +18,8 @@ package import SystemIO
     package static let hangUp = Readiness(rawValue: EPOLLHUP.rawValue)
 }
 
-/// Receives readiness events for a descriptor. Events are level-triggered: they repeat while the descriptor stays ready.
+/// Receives readiness events for a descriptor. Events are level-triggered: they repeat while the descriptor stays
+/// ready.
 package protocol DescriptorWatcher: AnyObject {
     func handleReadiness(_ ready: Readiness)
 }
@@ -44,10 +45,11 @@ package final class EventLoop {
     }
 
     private static let eventsPerPollMax = 256
-    /// The maximum time that `drainEvents` may occupy the queue. Other threads submit work through `inbox`, which does not wait for that.
+    /// The maximum time that `drainEvents` may occupy the queue. Other threads submit work through `inbox`, which does
+    /// not wait for that.
     private static let drainNanosecondsMax: UInt64 = 1_000_000_000
-    /// How long `epoll_wait` waits for another event before the loop yields the queue. Waiting avoids a wake-up through Dispatch, which
-    /// costs as much CPU time as serving a request.
+    /// How long `epoll_wait` waits for another event before the loop yields the queue. Waiting avoids a wake-up through
+    /// Dispatch, which costs as much CPU time as serving a request.
     private static let pollTimeoutMsMax: UInt64 = 100
     private static let inboxEpollToken = UInt64.max
 
@@ -81,7 +83,15 @@ package final class EventLoop {
         epollDescriptor = epoll_create1(Int32(EPOLL_CLOEXEC))
         guard epollDescriptor >= 0 else { throw SystemError("epoll_create1") }
         inbox = try LoopInbox()
-        guard ddb_epoll_set(epollDescriptor, EPOLL_CTL_ADD, inbox.wakeDescriptor, Readiness.readable.rawValue, Self.inboxEpollToken) == 0 else {
+        guard
+            ddb_epoll_set(
+                epollDescriptor,
+                EPOLL_CTL_ADD,
+                inbox.wakeDescriptor,
+                Readiness.readable.rawValue,
+                Self.inboxEpollToken
+            ) == 0
+        else {
             throw SystemError("epoll_ctl")
         }
         epollSource = DispatchSource.makeReadSource(fileDescriptor: epollDescriptor, queue: queue)
@@ -95,8 +105,11 @@ package final class EventLoop {
 
     // MARK: Descriptors
 
-    /// Watches `descriptor` and retains `watcher` until `unwatch`, which must be called before the descriptor is closed.
-    package func watch(_ descriptor: Int32, for interest: Readiness, _ watcher: any DescriptorWatcher) throws(SystemError) -> WatchID {
+    /// Watches `descriptor` and retains `watcher` until `unwatch`, which must be called before the descriptor is
+    /// closed.
+    package func watch(_ descriptor: Int32, for interest: Readiness, _ watcher: any DescriptorWatcher)
+        throws(SystemError) -> WatchID
+    {
         let index: Int
         if let free = freeSlotIndices.popLast() {
             index = free
@@ -173,7 +186,8 @@ package final class EventLoop {
 
     // MARK: Deferred work
 
-    /// Calls `work` once after the current events are handled. Work that `work` itself schedules also runs before the iteration ends.
+    /// Calls `work` once after the current events are handled. Work that `work` itself schedules also runs before the
+    /// iteration ends.
     package func runAtIterationEnd(_ work: any IterationEndWork) { deferredWork.append(work) }
 
     private func runDeferredWork() {

@@ -1,7 +1,8 @@
-/// One step of a TLS handshake. It runs on a separate thread, because its cryptography takes as long as tens to hundreds of requests.
+/// One step of a TLS handshake. It runs on a separate thread, because its cryptography takes as long as tens to
+/// hundreds of requests.
 ///
-/// While the step runs, it replaces the channel's transport as a placeholder, so that no other code uses the real transport. If the channel
-/// closes before the step starts, the step is skipped.
+/// While the step runs, it replaces the channel's transport as a placeholder, so that no other code uses the real
+/// transport. If the channel closes before the step starts, the step is skipped.
 final class HandshakeStep: Transport, @unchecked Sendable {
     struct Outcome: @unchecked Sendable {
         /// The transport, which the channel owns again.
@@ -29,7 +30,9 @@ final class HandshakeStep: Transport, @unchecked Sendable {
         let awaited = loop.makePromise(done)
         loop.handshakeThread = loop.handshakeThread ?? HandshakeThread()
         guard let thread = loop.handshakeThread else {
-            return awaited.fulfill(Outcome(transport: transport, error: TransportError("cannot create a thread for the TLS handshake")))
+            return awaited.fulfill(
+                Outcome(transport: transport, error: TransportError("cannot create a thread for the TLS handshake"))
+            )
         }
         thread.enqueue { [weak self] in if let self { awaited.fulfill(self.perform()) } }
     }
@@ -62,9 +65,15 @@ final class HandshakeStep: Transport, @unchecked Sendable {
     var localCertificateHash: [UInt8]? { nil }
 
     func beginHandshake(into wire: inout [UInt8]) throws(TransportError) { throw Self.incompleteHandshakeError }
-    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    func decrypt(
+        _ bytes: UnsafeRawBufferPointer,
+        into room: UnsafeMutableRawBufferPointer,
+        answering wire: inout [UInt8]
+    ) throws(TransportError)
         -> DecryptedBytes
     { throw Self.incompleteHandshakeError }
-    func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.incompleteHandshakeError }
+    func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
+        throw Self.incompleteHandshakeError
+    }
     func appendCloseNotify(into wire: inout [UInt8]) {}
 }

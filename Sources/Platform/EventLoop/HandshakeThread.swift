@@ -5,8 +5,8 @@ import SystemIO
 
 /// Runs a loop's `HandshakeStep`s in order. The thread lives as long as the process.
 ///
-/// The thread uses SCHED_BATCH, so that it does not preempt the event loops. It keeps its normal CPU share, because other nodes also need
-/// handshakes and must be able to connect to a busy machine.
+/// The thread uses SCHED_BATCH, so that it does not preempt the event loops. It keeps its normal CPU share, because
+/// other nodes also need handshakes and must be able to connect to a busy machine.
 final class HandshakeThread: Sendable {
     private let pendingSteps = Mutex<[@Sendable () -> Void]>([])
     private let stepsAvailable = DispatchSemaphore(value: 0)

@@ -2,7 +2,8 @@ import Dispatch
 import Synchronization
 package import SystemIO
 
-/// Looks host names up without blocking a loop, and keeps each name's last addresses for when a lookup is slow or fails.
+/// Looks host names up without blocking a loop, and keeps each name's last addresses for when a lookup is slow or
+/// fails.
 ///
 /// An outdated address is safe, because every connection between nodes checks the identity of the other end.
 package final class HostAddresses: Sendable {
@@ -59,13 +60,16 @@ package final class HostAddresses: Sendable {
     /// Begins a lookup, unless one is running.
     package func refresh(_ host: String) { _ = beginLookup(of: host) { _ in } }
 
-    /// Calls `done` once on the loop, and never before this returns. Without a known address, only the resolver's timeout applies.
+    /// Calls `done` once on the loop, and never before this returns. Without a known address, only the resolver's
+    /// timeout applies.
     package func resolve(_ host: String, _ policy: Policy, on loop: EventLoop, done: @escaping (Answer) -> Void) {
         let isNumeric: Bool = Self.isNumeric(host)
         let known: [String] = isNumeric ? [host] : lastAddresses(of: host)
         let promise: LoopPromise<Answer> = loop.makePromise(done)
         if policy == .current, !isNumeric {
-            _ = beginLookup(of: host) { [self] result in promise.fulfill(lastError(of: host).map { .failure($0) } ?? result) }
+            _ = beginLookup(of: host) { [self] result in
+                promise.fulfill(lastError(of: host).map { .failure($0) } ?? result)
+            }
             return
         }
         guard known.isEmpty || !isNumeric && policy == .lookUpFirst else { return promise.fulfill(.success(known)) }
@@ -89,7 +93,10 @@ package final class HostAddresses: Sendable {
             found.withLock { $0 = result }
             ended.signal()
         }
-        _ = ended.wait(timeout: mayBeOutdated && !known.isEmpty ? .now() + .milliseconds(Self.listenerPatienceMs - elapsedMs) : .distantFuture)
+        _ = ended.wait(
+            timeout: mayBeOutdated && !known.isEmpty
+                ? .now() + .milliseconds(Self.listenerPatienceMs - elapsedMs) : .distantFuture
+        )
         return try found.withLock(\.self).get()
     }
 

@@ -10,10 +10,25 @@ package struct KeepAlive: Sendable {
     let unacknowledgedTimeoutMs: Int32
 
     /// For outgoing connections, on which a caller is waiting for a response.
-    package static let forOutgoing = KeepAlive(idleSeconds: 10, probeIntervalSeconds: 5, probesMax: 3, unacknowledgedTimeoutMs: 30_000)
-    static let forIncoming = KeepAlive(idleSeconds: 60, probeIntervalSeconds: 5, probesMax: 3, unacknowledgedTimeoutMs: 0)
+    package static let forOutgoing = KeepAlive(
+        idleSeconds: 10,
+        probeIntervalSeconds: 5,
+        probesMax: 3,
+        unacknowledgedTimeoutMs: 30_000
+    )
+    static let forIncoming = KeepAlive(
+        idleSeconds: 60,
+        probeIntervalSeconds: 5,
+        probesMax: 3,
+        unacknowledgedTimeoutMs: 0
+    )
     /// Probes early, because a peer that has stopped sending may already be gone.
-    static let forHalfClosedPeer = KeepAlive(idleSeconds: 5, probeIntervalSeconds: 5, probesMax: 3, unacknowledgedTimeoutMs: 0)
+    static let forHalfClosedPeer = KeepAlive(
+        idleSeconds: 5,
+        probeIntervalSeconds: 5,
+        probesMax: 3,
+        unacknowledgedTimeoutMs: 0
+    )
 
     /// Applies the settings immediately, even to a connected socket. Options that the kernel rejects remain unchanged.
     package func set(on descriptor: Int32) {

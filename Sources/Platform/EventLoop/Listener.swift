@@ -6,7 +6,8 @@ package import SystemIO
 package final class Listener: DescriptorWatcher {
     private static let acceptsPerEvent = 64
     private static let backlog: Int32 = 1024
-    /// The pause after running out of descriptors. Without it, a pending connection would keep the socket readable and spin the loop.
+    /// The pause after running out of descriptors. Without it, a pending connection would keep the socket readable and
+    /// spin the loop.
     private static let acceptBackoffMs = 100
 
     private let loop: EventLoop
@@ -14,15 +15,19 @@ package final class Listener: DescriptorWatcher {
     private var watchID: WatchID?
     private let onAccept: (Int32) -> Void
     private let onDescriptorsExhausted: (SystemError) -> Void
-    /// A spare descriptor that is freed when descriptors run out, so that a new client can be accepted and sent an error.
+    /// A spare descriptor that is freed when descriptors run out, so that a new client can be accepted and sent an
+    /// error.
     private var spareDescriptor: Int32
     /// The listening port, chosen by the system if port 0 was requested. 0 for a Unix socket.
     package let port: UInt16
 
-    /// Binds and listens. `accepted` takes ownership of each new non-blocking socket. `exhausted` is called when a connection is rejected
-    /// for lack of descriptors.
+    /// Binds and listens. `accepted` takes ownership of each new non-blocking socket. `exhausted` is called when a
+    /// connection is rejected for lack of descriptors.
     package convenience init(
-        _ loop: EventLoop, host: String, port: UInt16, accepted: @escaping (Int32) -> Void,
+        _ loop: EventLoop,
+        host: String,
+        port: UInt16,
+        accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
         try self.init(loop, BoundSocket(host: host, port: port), accepted: accepted, exhausted: exhausted)
@@ -40,15 +45,24 @@ package final class Listener: DescriptorWatcher {
         }
     }
 
-    package convenience init(_ loop: EventLoop, _ bound: BoundSocket, accepted: @escaping (Int32) -> Void, exhausted: @escaping (SystemError) -> Void)
+    package convenience init(
+        _ loop: EventLoop,
+        _ bound: BoundSocket,
+        accepted: @escaping (Int32) -> Void,
+        exhausted: @escaping (SystemError) -> Void
+    )
         throws(SystemError)
     {
         try self.init(loop, bound.descriptor, port: bound.port, accepted, exhausted)
     }
 
-    /// Listens on a Unix socket in the given directory, replacing a stale one. Only the directory's owner and root can connect.
+    /// Listens on a Unix socket in the given directory, replacing a stale one. Only the directory's owner and root can
+    /// connect.
     package convenience init(
-        _ loop: EventLoop, folder: String, name: String, accepted: @escaping (Int32) -> Void,
+        _ loop: EventLoop,
+        folder: String,
+        name: String,
+        accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
         let descriptor = ddb_listen_in(folder, name)
@@ -57,7 +71,10 @@ package final class Listener: DescriptorWatcher {
     }
 
     private init(
-        _ loop: EventLoop, _ descriptor: Int32, port: UInt16, _ accepted: @escaping (Int32) -> Void,
+        _ loop: EventLoop,
+        _ descriptor: Int32,
+        port: UInt16,
+        _ accepted: @escaping (Int32) -> Void,
         _ exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
         self.loop = loop
@@ -75,7 +92,9 @@ package final class Listener: DescriptorWatcher {
     }
 
     private static func bindAndListen(_ host: String, _ port: UInt16) throws(SystemError) -> Int32 {
-        do throws(SystemError) { return try bindAndListen(try HostAddresses.shared.addresses(of: host, mayBeOutdated: true), port) } catch {
+        do throws(SystemError) {
+            return try bindAndListen(try HostAddresses.shared.addresses(of: host, mayBeOutdated: true), port)
+        } catch {
             guard error.code == EADDRNOTAVAIL else { throw error }
             // The machine may have another address by now.
             return try bindAndListen(try HostAddresses.shared.addresses(of: host, mayBeOutdated: false), port)
@@ -85,7 +104,11 @@ package final class Listener: DescriptorWatcher {
     private static func bindAndListen(_ numericHosts: [String], _ port: UInt16) throws(SystemError) -> Int32 {
         var failure = SystemError("bind", EADDRNOTAVAIL)
         for address in numericHosts.compactMap({ Resolver.address(numeric: $0, port: port) }) {
-            let descriptor = socket(address.family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
+            let descriptor = socket(
+                address.family,
+                Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue),
+                0
+            )
             guard descriptor >= 0 else {
                 failure = SystemError("socket")
                 continue
@@ -95,7 +118,9 @@ package final class Listener: DescriptorWatcher {
             // Accepted sockets inherit these options.
             setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
             KeepAlive.forIncoming.set(on: descriptor)
-            if address.withPointer({ Glibc.bind(descriptor, $0, $1) }) == 0, listen(descriptor, backlog) == 0 { return descriptor }
+            if address.withPointer({ Glibc.bind(descriptor, $0, $1) }) == 0, listen(descriptor, backlog) == 0 {
+                return descriptor
+            }
             failure = SystemError("bind")
             Glibc.close(descriptor)
         }
@@ -123,7 +148,8 @@ package final class Listener: DescriptorWatcher {
             } else if errno == EAGAIN {
                 return
             }
-            // Any other accept error affects only one connection (an aborted one, for example), so accept the next connection.
+            // Any other accept error affects only one connection (an aborted one, for example), so accept the next
+            // connection.
         }
     }
 
@@ -132,7 +158,10 @@ package final class Listener: DescriptorWatcher {
         let socket = ddb_accept(descriptor)
         if socket >= 0 {
             let explanation: StaticString =
-                "ERR TOO-MANY-CONNECTIONS 08004 this node has no descriptor left; try again later or raise its open-files limit\n"
+                """
+                ERR TOO-MANY-CONNECTIONS 08004 this node has no descriptor left; try again later or raise its \
+                open-files limit\n
+                """
             _ = send(socket, explanation.utf8Start, explanation.utf8CodeUnitCount, Int32(MSG_NOSIGNAL))
             Glibc.close(socket)
         }

@@ -1,7 +1,8 @@
 package import Dispatch
 import Synchronization
 
-/// A handle with which any thread can run a closure on a loop, any number of times. Releasing the handle releases the closure.
+/// A handle with which any thread can run a closure on a loop, any number of times. Releasing the handle releases the
+/// closure.
 package final class LoopCallback: Sendable {
     private let inbox: LoopInbox
     private let callbackID: UInt64
@@ -46,7 +47,9 @@ package final class LoopMailbox<Value: Sendable>: Sendable {
     private let callback: LoopCallback
 
     package init(_ loop: EventLoop, receive: @escaping (Value) -> Void) {
-        callback = loop.makeCallback { [box] in for value in box.values.withLock({ exchange(&$0, with: []) }) { receive(value) } }
+        callback = loop.makeCallback { [box] in
+            for value in box.values.withLock({ exchange(&$0, with: []) }) { receive(value) }
+        }
     }
 
     package func send(_ value: Value) {
@@ -57,9 +60,12 @@ package final class LoopMailbox<Value: Sendable>: Sendable {
 
 extension EventLoop {
     /// Returns a handle that runs `body` on this loop each time it is called.
-    package func makeCallback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, registerCallback(body)) }
+    package func makeCallback(_ body: @escaping () -> Void) -> LoopCallback {
+        LoopCallback(inbox, registerCallback(body))
+    }
 
-    /// Returns a promise whose value is passed to `done` on this loop. If the promise is released without a value, `done` is never called.
+    /// Returns a promise whose value is passed to `done` on this loop. If the promise is released without a value,
+    /// `done` is never called.
     package func makePromise<Value: Sendable>(_ done: @escaping (Value) -> Void) -> LoopPromise<Value> {
         let box = LoopPromise<Value>.Box()
         let callback = makeCallback {
@@ -73,7 +79,11 @@ extension EventLoop {
     }
 
     /// Runs `work` on another queue, then calls `done` with the result on this loop.
-    package func run<Value: Sendable>(on queue: DispatchQueue, _ work: @escaping @Sendable () -> Value, done: @escaping (Value) -> Void) {
+    package func run<Value: Sendable>(
+        on queue: DispatchQueue,
+        _ work: @escaping @Sendable () -> Value,
+        done: @escaping (Value) -> Void
+    ) {
         let awaited = self.makePromise(done)
         queue.async { awaited.fulfill(work()) }
     }

@@ -1,6 +1,7 @@
 import Synchronization
 
-/// A limit on the total unsent output of channels across all loops. The first `smallBufferBytes` of each channel are not counted.
+/// A limit on the total unsent output of channels across all loops. The first `smallBufferBytes` of each channel are
+/// not counted.
 package final class OutputBudget: Sendable {
     private let limitBytes: Atomic<Int>
     private let usedBytes = Atomic<Int>(0)

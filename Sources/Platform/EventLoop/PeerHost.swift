@@ -2,7 +2,8 @@ import Glibc
 
 /// Identifies the host at the other end of a connection, as far as its address allows.
 package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
-    /// The four bytes of an IPv4 address, or the /64 prefix of an IPv6 address, because one host can use the whole prefix. Empty if unknown.
+    /// The four bytes of an IPv4 address, or the /64 prefix of an IPv6 address, because one host can use the whole
+    /// prefix. Empty if unknown.
     private let addressBytes: [UInt8]
 
     package init(bytes: [UInt8]) { self.addressBytes = bytes }
@@ -47,7 +48,10 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         // A peer that reset its connection no longer has an address, and must not be mistaken for a local client.
         guard isKnown else { return Int32(storage.ss_family) == AF_UNIX ? nil : "0.0.0.0" }
         // Strip the zone ID (`%eth0`), which is meaningful only on this machine.
-        let digits = String(decoding: text.prefix { $0 != 0 && $0 != 0x25 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        let digits = String(
+            decoding: text.prefix { $0 != 0 && $0 != 0x25 }.map { UInt8(bitPattern: $0) },
+            as: UTF8.self
+        )
         let address = digits.hasPrefix("::ffff:") ? String(digits.dropFirst(7)) : digits
         return address.hasPrefix("127.") || address == "::1" ? nil : address
     }
@@ -56,7 +60,9 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         switch addressBytes.count {
         case 4: addressBytes.map { "\($0)" }.joined(separator: ".")
         case 8:
-            stride(from: 0, to: 8, by: 2).map { String(Int(addressBytes[$0]) << 8 | Int(addressBytes[$0 + 1]), radix: 16) }.joined(separator: ":")
+            stride(from: 0, to: 8, by: 2).map {
+                String(Int(addressBytes[$0]) << 8 | Int(addressBytes[$0 + 1]), radix: 16)
+            }.joined(separator: ":")
                 + "::/64"
         default: "unknown"
         }

@@ -1,24 +1,33 @@
 import Dispatch
 import Glibc
 
-/// Distinguishes a peer that closed its socket from one that only half-closed it. In TCP, both look the same until data is sent to the peer.
+/// Distinguishes a peer that closed its socket from one that only half-closed it. In TCP, both look the same until data
+/// is sent to the peer.
 ///
-/// For a peer on this machine, `/proc/net/tcp` lists the peer's socket with inode 0 once no process has it open. The close of a remote peer
-/// is detected only later, when its host has discarded the connection and answers a keepalive probe with a reset.
+/// For a peer on this machine, `/proc/net/tcp` lists the peer's socket with inode 0 once no process has it open. The
+/// close of a remote peer is detected only later, when its host has discarded the connection and answers a keepalive
+/// probe with a reset.
 enum PeerLiveness {
     private static let queue = DispatchQueue(label: "ddbnode.peer-presence", qos: .utility)
 
     /// Calls `done` on the loop, with true if the peer is local and no process holds its socket any longer.
     static func checkWhetherPeerClosed(_ loop: EventLoop, _ descriptor: Int32, done: @escaping (Bool) -> Void) {
-        guard let own = endpoint(descriptor, getsockname), let peer = endpoint(descriptor, getpeername), own.isLoopback, peer.isLoopback else {
+        guard let own = endpoint(descriptor, getsockname), let peer = endpoint(descriptor, getpeername), own.isLoopback,
+            peer.isLoopback
+        else {
             return done(false)
         }
         loop.run(
             on: queue,
             {
                 !isSocketOpenInAnyProcess(
-                    local: peer.procNetAddress, remote: own.procNetAddress, table: peer.isIPv6 ? "/proc/net/tcp6" : "/proc/net/tcp")
-            }, done: done)
+                    local: peer.procNetAddress,
+                    remote: own.procNetAddress,
+                    table: peer.isIPv6 ? "/proc/net/tcp6" : "/proc/net/tcp"
+                )
+            },
+            done: done
+        )
     }
 
     private struct Endpoint: Sendable {
@@ -29,7 +38,8 @@ enum PeerLiveness {
     }
 
     private static func endpoint(
-        _ descriptor: Int32, _ getName: (Int32, UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> Int32
+        _ descriptor: Int32,
+        _ getName: (Int32, UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> Int32
     ) -> Endpoint? {
         var bytes = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
         var size = socklen_t(bytes.count)
@@ -41,7 +51,11 @@ enum PeerLiveness {
         let family = Int32(bytes[0]) | Int32(bytes[1]) << 8
         let port = hex(bytes[2]) + hex(bytes[3])
         if family == AF_INET {
-            return Endpoint(procNetAddress: bytes[4..<8].reversed().map(hex).joined() + ":" + port, isLoopback: bytes[4] == 127, isIPv6: false)
+            return Endpoint(
+                procNetAddress: bytes[4..<8].reversed().map(hex).joined() + ":" + port,
+                isLoopback: bytes[4] == 127,
+                isIPv6: false
+            )
         }
         guard family == AF_INET6 else { return nil }
         let address = bytes[8..<24]

@@ -1,5 +1,6 @@
-/// Limits the number and lifetime of unauthenticated connections. At the limit, it evicts the oldest connection of the host that has the
-/// most. A flood therefore evicts its own connections, and cannot lock out a node that authenticates promptly.
+/// Limits the number and lifetime of unauthenticated connections. At the limit, it evicts the oldest connection of the
+/// host that has the most. A flood therefore evicts its own connections, and cannot lock out a node that authenticates
+/// promptly.
 package final class PreAuthConnectionLimiter {
     package enum EvictionReason { case timedOut, limitReached }
 
@@ -12,7 +13,8 @@ package final class PreAuthConnectionLimiter {
 
     /// The limit for connections from other nodes.
     package static let unauthenticatedLinksMax = 64
-    /// The authentication timeout for connections from other nodes, and for new connections that do not count toward the client limit.
+    /// The authentication timeout for connections from other nodes, and for new connections that do not count toward
+    /// the client limit.
     package static let authTimeoutMs = 1000
 
     private let loop: EventLoop
@@ -28,10 +30,14 @@ package final class PreAuthConnectionLimiter {
 
     package var count: Int { entries.count }
 
-    /// Registers a connection, evicting others to stay within `slotsMax`. On a timeout or eviction, `evict` is called once and must close
-    /// the connection.
-    package func register(_ connection: AnyObject, of host: PeerHost = PeerHost(bytes: []), slotsMax: Int, evict: @escaping (EvictionReason) -> Void)
-    {
+    /// Registers a connection, evicting others to stay within `slotsMax`. On a timeout or eviction, `evict` is called
+    /// once and must close the connection.
+    package func register(
+        _ connection: AnyObject,
+        of host: PeerHost = PeerHost(bytes: []),
+        slotsMax: Int,
+        evict: @escaping (EvictionReason) -> Void
+    ) {
         let id = ObjectIdentifier(connection)
         while entries.count >= max(1, slotsMax) {
             let most = countsByHost.values.max()
@@ -45,7 +51,8 @@ package final class PreAuthConnectionLimiter {
         let dueMs = EventLoop.nowMs() + timeoutMs
         return loop.after(milliseconds: timeoutMs) { [weak self] in
             guard let self, let index = self.entries.firstIndex(where: { $0.id == id }) else { return }
-            // The timer fired late, so this node was stalled. Extend the deadline once, so that input received meanwhile is processed first.
+            // The timer fired late, so this node was stalled. Extend the deadline once, so that input received
+            // meanwhile is processed first.
             if !again, EventLoop.nowMs() - dueMs > self.timeoutMs / 10 {
                 self.entries[index].timer = self.scheduleTimeout(id, again: true)
             } else {

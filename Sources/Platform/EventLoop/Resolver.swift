@@ -10,7 +10,9 @@ struct SocketAddress: Sendable {
     init(_ address: UnsafePointer<sockaddr>, _ size: socklen_t) {
         family = Int32(address.pointee.sa_family)
         var storage = sockaddr_storage()
-        withUnsafeMutableBytes(of: &storage) { $0.copyMemory(from: UnsafeRawBufferPointer(start: address, count: Int(size))) }
+        withUnsafeMutableBytes(of: &storage) {
+            $0.copyMemory(from: UnsafeRawBufferPointer(start: address, count: Int(size)))
+        }
         self.storage = storage
         self.size = size
     }
@@ -21,14 +23,18 @@ struct SocketAddress: Sendable {
 
     var numericHost: String? {
         var text: [CChar] = [CChar](repeating: 0, count: Int(NI_MAXHOST))
-        guard withPointer({ getnameinfo($0, $1, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) }) == 0 else { return nil }
+        guard withPointer({ getnameinfo($0, $1, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) }) == 0 else {
+            return nil
+        }
         return String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 }
 
 enum Resolver {
     /// Returns nil if the host is a name. It never blocks.
-    static func address(numeric host: String, port: UInt16) -> SocketAddress? { try? addresses(host: host, port: port, flags: AI_NUMERICHOST).first }
+    static func address(numeric host: String, port: UInt16) -> SocketAddress? {
+        try? addresses(host: host, port: port, flags: AI_NUMERICHOST).first
+    }
 
     /// Resolves a host name. It blocks during DNS queries, so do not call it on a loop.
     static func addresses(host: String, port: UInt16, flags: Int32 = 0) throws(SystemError) -> [SocketAddress] {

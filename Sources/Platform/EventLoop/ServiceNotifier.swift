@@ -6,7 +6,8 @@ package enum ServiceNotifier {
     private static let socketVariable: String = "NOTIFY_SOCKET"
     private static let socketPath: String? = getenv(socketVariable).map { String(cString: $0) }
 
-    /// Hides the socket from child processes, because mariadbd would report its own state to it. Call this before any thread starts.
+    /// Hides the socket from child processes, because mariadbd would report its own state to it. Call this before any
+    /// thread starts.
     package static func claimSocket() { if socketPath != nil { unsetenv(socketVariable) } }
 
     /// Undoes `claimSocket` for the program that replaces this process.
@@ -22,7 +23,9 @@ package enum ServiceNotifier {
 
     package static func reportStopping() { send("STOPPING=1") }
 
-    private static func assignment(_ status: String) -> String { "STATUS=" + status.prefix(300).map { $0.isNewline ? " " : $0 } }
+    private static func assignment(_ status: String) -> String {
+        "STATUS=" + status.prefix(300).map { $0.isNewline ? " " : $0 }
+    }
 
     private static func send(_ message: String) { if let socketPath { ddb_notify(socketPath, message) } }
 }

@@ -18,7 +18,8 @@ struct TimerHeap<Action> {
     private var actions: [UInt64: Action] = [:]
     private var lastID: UInt64 = 0
 
-    /// The earliest deadline, in nanoseconds on the monotonic clock. A cancelled entry can make it too early, but never too late.
+    /// The earliest deadline, in nanoseconds on the monotonic clock. A cancelled entry can make it too early, but never
+    /// too late.
     var earliestDeadline: UInt64? { entries.min?.deadline }
 
     mutating func insert(deadline: UInt64, _ action: Action) -> TimerID {
@@ -29,7 +30,8 @@ struct TimerHeap<Action> {
     }
 
     mutating func cancel(_ id: TimerID) {
-        guard actions.removeValue(forKey: id.number) != nil, entries.count > 64, entries.count > 2 * actions.count else { return }
+        guard actions.removeValue(forKey: id.number) != nil, entries.count > 64, entries.count > 2 * actions.count
+        else { return }
         entries = Heap(entries.unordered.filter { actions[$0.id] != nil })
     }
 

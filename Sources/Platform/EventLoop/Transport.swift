@@ -18,8 +18,13 @@ package protocol Transport: AnyObject {
     var peerCertificateHash: [UInt8]? { get }
     /// Appends the first handshake message to `wire`.
     func beginHandshake(into wire: inout [UInt8]) throws(TransportError)
-    /// Decrypts received bytes into `room`, which must be one record larger than `bytes`. Appends any protocol response to `wire`.
-    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    /// Decrypts received bytes into `room`, which must be one record larger than `bytes`. Appends any protocol response
+    /// to `wire`.
+    func decrypt(
+        _ bytes: UnsafeRawBufferPointer,
+        into room: UnsafeMutableRawBufferPointer,
+        answering wire: inout [UInt8]
+    ) throws(TransportError)
         -> DecryptedBytes
     func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
     /// Appends the notification that no more data will be sent.

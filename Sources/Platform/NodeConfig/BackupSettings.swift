@@ -16,10 +16,11 @@ package struct BackupSettings: Sendable, Equatable {
     package var serverSideEncryption: String?, kmsKeyID: String?
 
     /// The keys that name files of which every node needs a copy, each with the name that a copy gets.
-    package static let fileKeys: [(key: String, path: any WritableKeyPath<BackupSettings, String?> & Sendable, fileName: String)] = [
-        ("backup.keyFile", \.keyFile, "backup.key"), ("backup.secretKeyFile", \.secretKeyFile, "backup.secret"),
-        ("backup.caFile", \.caFile, "backup-ca.pem"),
-    ]
+    package static let fileKeys:
+        [(key: String, path: any WritableKeyPath<BackupSettings, String?> & Sendable, fileName: String)] = [
+            ("backup.keyFile", \.keyFile, "backup.key"), ("backup.secretKeyFile", \.secretKeyFile, "backup.secret"),
+            ("backup.caFile", \.caFile, "backup-ca.pem"),
+        ]
 
     package init() {}
 
@@ -32,8 +33,8 @@ package struct BackupSettings: Sendable, Equatable {
 
     /// Returns nil for `off` and for an invalid interval.
     package static func milliseconds(in interval: String) -> Int? {
-        guard let unit = interval.last.flatMap({ ["s": 1, "m": 60, "h": 3600, "d": 86_400][$0] }), let count = Int(interval.dropLast()),
-            (1...1_000_000).contains(count)
+        guard let unit = interval.last.flatMap({ ["s": 1, "m": 60, "h": 3600, "d": 86_400][$0] }),
+            let count = Int(interval.dropLast()), (1...1_000_000).contains(count)
         else { return nil }
         return count * unit * 1000
     }
@@ -47,6 +48,8 @@ package struct BackupSettings: Sendable, Equatable {
 
 extension ValueFormat where Value == String {
     static var interval: Self {
-        text("an interval such as \"30m\", \"24h\" or \"7d\", or \"off\"") { $0 == "off" || BackupSettings.milliseconds(in: $0) != nil }
+        text("an interval such as \"30m\", \"24h\" or \"7d\", or \"off\"") {
+            $0 == "off" || BackupSettings.milliseconds(in: $0) != nil
+        }
     }
 }

@@ -21,9 +21,11 @@ package struct Problem: Sendable, Hashable, CustomStringConvertible {
         self.message = message
     }
 
-    /// For example, `node.json:12: limits.lineBytes: must be 1024 to 1073741824, is "many"`. The column is included only if there is no key.
+    /// For example, `node.json:12: limits.lineBytes: must be 1024 to 1073741824, is "many"`. The column is included
+    /// only if there is no key.
     package var description: String {
-        let place = [filePath, line.map(String.init), key == nil ? column.map(String.init) : nil].compactMap(\.self).joined(separator: ":")
+        let place = [filePath, line.map(String.init), key == nil ? column.map(String.init) : nil].compactMap(\.self)
+            .joined(separator: ":")
         return [place.isEmpty ? nil : place, key, message].compactMap(\.self).joined(separator: ": ")
     }
 }
@@ -37,7 +39,9 @@ package struct ConfigProblems: Error, Sendable, Equatable, CustomStringConvertib
 
     init(_ problems: [Problem]) {
         self.problems = problems.enumerated().sorted {
-            ($0.element.line ?? .max, $0.element.column ?? .max, $0.offset) < ($1.element.line ?? .max, $1.element.column ?? .max, $1.offset)
+            ($0.element.line ?? .max, $0.element.column ?? .max, $0.offset) < (
+                $1.element.line ?? .max, $1.element.column ?? .max, $1.offset
+            )
         }.map(\.element)
     }
 

@@ -27,14 +27,16 @@ package struct EnvironmentVariables: Sendable {
 
     package var names: [String] { values.keys.sorted() }
 
-    /// Returns the value and the name of the form that gave it. A file's permissions are not checked, because container platforms
-    /// mount secrets with their own.
+    /// Returns the value and the name of the form that gave it. A file's permissions are not checked, because container
+    /// platforms mount secrets with their own.
     package func read(_ name: String) throws(Failure) -> (name: String, value: String)? {
         let fileName = name + Self.fileSuffix
         guard let path = values[fileName] else { return values[name].map { (name, $0) } }
         guard values[name] == nil else { throw Failure(fileName, "set either this or \(name), not both") }
         var bytes: [UInt8]
-        do throws(FileContent.Failure) { bytes = try FileContent.read(path, bytesMax: JSONReader.fileBytesMax).bytes } catch {
+        do throws(FileContent.Failure) {
+            bytes = try FileContent.read(path, bytesMax: JSONReader.fileBytesMax).bytes
+        } catch {
             throw Failure(fileName, "\(quoted(path)) \(error.explanation)")
         }
         while bytes.last == UInt8(ascii: "\n") || bytes.last == UInt8(ascii: "\r") { bytes.removeLast() }
@@ -50,7 +52,8 @@ package struct EnvironmentVariables: Sendable {
 extension SettingKey {
     /// The environment variable of this key, such as `DDBNODE_MYSQL_MASTER_LISTEN` for `mysql.masterListen`.
     package var variableName: String {
-        EnvironmentVariables.settingPrefix + path.map { $0 == "." ? "_" : ($0.isUppercase ? "_" : "") + $0.uppercased() }.joined()
+        EnvironmentVariables.settingPrefix
+            + path.map { $0 == "." ? "_" : ($0.isUppercase ? "_" : "") + $0.uppercased() }.joined()
     }
 }
 
@@ -59,7 +62,9 @@ extension EnvironmentVariables {
     static func readings(of text: String) -> [JSONValue] {
         let location = TextLocation(line: 1, column: 1)
         let (json, problems) = JSONReader.read(Array(text.utf8))
-        let items = text.split { $0 == "," || $0.isWhitespace }.map { JSONValue(content: .string(String($0)), location: location) }
+        let items = text.split { $0 == "," || $0.isWhitespace }.map {
+            JSONValue(content: .string(String($0)), location: location)
+        }
         let string = JSONValue(content: .string(text), location: location)
         let list = JSONValue(content: .array(items), location: location)
         guard let json, problems.isEmpty else { return [string, list] }

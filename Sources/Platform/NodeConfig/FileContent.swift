@@ -23,10 +23,14 @@ struct FileContent {
         guard fstat(descriptor, &status) == 0 else { throw Failure(errno: errno) }
         let bytes: [UInt8]
         do throws(SystemError) { bytes = try FileIO.readAll(descriptor, bytesMax: bytesMax) } catch {
-            throw error.code == EFBIG ? Failure(explanation: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
+            throw error.code == EFBIG
+                ? Failure(explanation: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
         }
         return FileContent(
-            bytes: bytes, mode: status.st_mode, isOwnedByAnotherUser: status.st_uid != geteuid() && status.st_uid != 0)
+            bytes: bytes,
+            mode: status.st_mode,
+            isOwnedByAnotherUser: status.st_uid != geteuid() && status.st_uid != 0
+        )
     }
 }
 

@@ -15,6 +15,8 @@ package enum NodeEntry: String, Sendable {
 
     /// Returns the node that the key concerns, if the key is of this kind.
     package func node(in key: String) -> NodeID? {
-        key.split(separator: ".").dropFirst().first.flatMap { NodeID($0) }.flatMap { self.key(of: $0) == key ? $0 : nil }
+        key.split(separator: ".").dropFirst().first.flatMap { NodeID($0) }.flatMap {
+            self.key(of: $0) == key ? $0 : nil
+        }
     }
 }

@@ -6,16 +6,18 @@ import SystemIO
 /// This file defines the defaults. `SettingKey.all` defines each key's name, valid values and meaning.
 package struct NodeSettings: Sendable, Equatable {
     package var role = NodeKind.master
-    /// False if the data directory or `peers` determines the role. `role` is then a placeholder until the node has done so.
+    /// False if the data directory or `peers` determines the role. `role` is then a placeholder until the node has done
+    /// so.
     package var isRoleConfigured: Bool = true
     /// The addresses of all initial nodes, for nodes that start from one identical configuration.
     package var peers: [NodeAddress] = []
     /// Nil if the master is to assign the ID.
     package var id: NodeID?
-    /// The address for clients and other nodes. If nil, a slave or witness uses the first free port after 7001 on 127.0.0.1. Port 0 selects
-    /// any free port.
+    /// The address for clients and other nodes. If nil, a slave or witness uses the first free port after 7001 on
+    /// 127.0.0.1. Port 0 selects any free port.
     package var listenAddress: NodeAddress?
-    /// The address announced to clients and other nodes. Nil means `listenAddress`. Required if that is a wildcard address.
+    /// The address announced to clients and other nodes. Nil means `listenAddress`. Required if that is a wildcard
+    /// address.
     package var advertisedAddress: NodeAddress?
     /// The name of the place whose nodes can fail together.
     package var site: String = NodeSettings.defaultSite
@@ -86,7 +88,8 @@ package struct MySQLSettings: Sendable, Equatable {
 /// Settings for the HTTP listener, which serves load balancers, Prometheus and browsers.
 package struct HTTPSettings: Sendable, Equatable {
     package var listenMode = ListenMode.automatic
-    /// This node's labels. An HTTP health check with `tag_<name>=<value>` parameters passes only if they match these labels.
+    /// This node's labels. An HTTP health check with `tag_<name>=<value>` parameters passes only if they match these
+    /// labels.
     package var tags: [String: String] = [:]
     /// Whether probes and metrics need no TLS although `tls.clients` requires it.
     package var allowsPlainProbes: Bool = false
@@ -133,10 +136,12 @@ package enum TLSVersion: String, Sendable, CaseIterable {
 package struct TLSSettings: Sendable, Equatable {
     package var nodeEncryption = NodeEncryption.require
     package var clientEncryption = ClientEncryption.prefer
-    /// The PEM files of the certificate and key. If nil, the node uses the certificate that it generated at its first start.
+    /// The PEM files of the certificate and key. If nil, the node uses the certificate that it generated at its first
+    /// start.
     package var certificatePath: String?
     package var keyPath: String?
-    /// The CA certificates and the revocation list for client certificates. Without CAs, the node requests no client certificates.
+    /// The CA certificates and the revocation list for client certificates. Without CAs, the node requests no client
+    /// certificates.
     package var caCertificatesPath: String?
     package var revocationListsPath: String?
     /// A client whose certificate has one of these common names gets operator access.
@@ -145,15 +150,19 @@ package struct TLSSettings: Sendable, Equatable {
     package var ciphers: String?
     package var keyExchangeGroups: String?
 
-    /// Compares bytes instead of using Unicode equivalence, because a CA may issue a lookalike name to a different subject.
-    package func isOperator(_ name: String) -> Bool { operatorCommonNames.contains { $0.utf8.elementsEqual(name.utf8) } }
+    /// Compares bytes instead of using Unicode equivalence, because a CA may issue a lookalike name to a different
+    /// subject.
+    package func isOperator(_ name: String) -> Bool {
+        operatorCommonNames.contains { $0.utf8.elementsEqual(name.utf8) }
+    }
 }
 
 /// The name and secret that the nodes of a cluster share.
 package struct ClusterSettings: Sendable, Equatable {
     /// 1 to 64 letters, digits, `_`, `.` or `-`. Nodes with a different cluster name are rejected.
     package var name = "ddb"
-    /// The secret with which nodes authenticate each other: 16 to 1024 bytes, read from `secretFile` if that is set. Nil disables authentication.
+    /// The secret with which nodes authenticate each other: 16 to 1024 bytes, read from `secretFile` if that is set.
+    /// Nil disables authentication.
     package var secret: Secret?
     /// The path of the secret file. `secret` is nil if this is the default file and the node has yet to create it.
     package var secretFile: String?
@@ -193,7 +202,8 @@ package enum Authentication: String, Sendable, CaseIterable {
 package struct DatabaseSettings: Sendable, Equatable {
     package init() {}
     package var mode = DatabaseMode.private
-    /// The path of mariadbd, or nil to search for it. This, `installProgramPath` and `options` apply only in private mode.
+    /// The path of mariadbd, or nil to search for it. This, `installProgramPath` and `options` apply only in private
+    /// mode.
     package var serverProgramPath: String?
     /// The path of mariadb-install-db, or nil to search for it.
     package var installProgramPath: String?
@@ -225,7 +235,8 @@ package enum DatabaseMode: String, Sendable, CaseIterable {
 /// The files in a data directory that are read before the node starts.
 package enum StartFiles {
     package static let state: String = "node.state"
-    /// The statements that a new cluster's first master has yet to run. The file also permits its node to bootstrap that cluster.
+    /// The statements that a new cluster's first master has yet to run. The file also permits its node to bootstrap
+    /// that cluster.
     package static let firstStart: String = "first-start.sql"
     /// The directory in which a restore works, and the file that describes a finished one.
     package static let restoring: String = "restoring", restored: String = "restored"
@@ -250,9 +261,12 @@ package struct PoolSettings: Sendable, Equatable {
     package var connectionsMax: Int { configuredConnectionsMax ?? Self.machineConnectionsMax }
 
     private static let machineConnectionsMax: Int = defaultConnectionsMax(
-        memoryBytes: MachineResources().memoryBytes ?? 0, descriptorsMax: MachineResources.descriptorsMax)
+        memoryBytes: MachineResources().memoryBytes ?? 0,
+        descriptorsMax: MachineResources.descriptorsMax
+    )
 
-    /// An idle connection costs the server about 130 KiB. The minimum leaves each account more connections than the 151 of a plain server.
+    /// An idle connection costs the server about 130 KiB. The minimum leaves each account more connections than the 151
+    /// of a plain server.
     package static func defaultConnectionsMax(memoryBytes: Int, descriptorsMax: Int) -> Int {
         max(256, min(memoryBytes / (2 << 20), descriptorsMax / 4, 10_000))
     }
@@ -308,7 +322,8 @@ package struct ReplicationSettings: Sendable, Equatable {
     package var binlogBytesMax = 8 << 30
     package var binlogRetentionMs = 3_600_000
     package var compressesEvents = false
-    /// The backlog of the best electable slave, as the time needed to apply it, that the master allows. 0 disables flow control.
+    /// The backlog of the best electable slave, as the time needed to apply it, that the master allows. 0 disables flow
+    /// control.
     package var applyLagMsMax = 1000
     /// The time for which a reader on a slave may block replication. 0 means that only a takeover ends such a reader.
     package var readerGraceMs = 30_000
@@ -319,7 +334,8 @@ package struct ReplicationSettings: Sendable, Equatable {
 /// Settings for failure detection and failover.
 package struct FailoverSettings: Sendable, Equatable {
     package var mode = FailoverMode.automatic
-    /// Slaves start an election after this long without contact from the master. A master steps down after this long without a majority.
+    /// Slaves start an election after this long without contact from the master. A master steps down after this long
+    /// without a majority.
     package var electionTimeoutMs = 1000
     package var clientWaitForMasterMs = 5000
     package var replay = ReplayScope.all
@@ -361,7 +377,8 @@ package struct OutcomeSettings: Sendable, Equatable {
 
 /// Settings for the consistency check (`.verify`).
 package struct VerifySettings: Sendable, Equatable {
-    /// The maximum lifetime of a read view. While one is open, the database retains all row versions changed since it began.
+    /// The maximum lifetime of a read view. While one is open, the database retains all row versions changed since it
+    /// began.
     package var readViewLifetimeMs = 600_000
     /// The interval between the master's own verifications, such as `24h`, or `off`.
     package var schedule: String = "24h"
@@ -396,6 +413,7 @@ package enum LogFormat: String, Sendable, CaseIterable {
 }
 
 extension NodeSettings {
-    /// Returns the number of event loops that serve clients. The default is one less than the number of cores, but at least one.
+    /// Returns the number of event loops that serve clients. The default is one less than the number of cores, but at
+    /// least one.
     package func clientLoopCount(cores: Int) -> Int { configuredLoopCount ?? max(1, cores - 1) }
 }

@@ -23,7 +23,8 @@ package struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugS
     /// Removes what editors add: a byte order mark, the final line ending, and blank last lines.
     package static func trimming(_ bytes: [UInt8]) -> [UInt8] {
         let text: ArraySlice<UInt8> = bytes.trimmingPrefix([0xEF, 0xBB, 0xBF])
-        let blankStart: Int = text.lastIndex { ![0x0A, 0x0D, 0x20, 0x09].contains($0) }.map { $0 + 1 } ?? text.startIndex
+        let blankStart: Int =
+            text.lastIndex { ![0x0A, 0x0D, 0x20, 0x09].contains($0) }.map { $0 + 1 } ?? text.startIndex
         return Array(text[..<(text[blankStart...].firstIndex { $0 == 0x0A || $0 == 0x0D } ?? text.endIndex)])
     }
 
@@ -46,7 +47,8 @@ package enum SecretFile {
 
     /// Returns the file's trimmed contents.
     ///
-    /// Rejects a file that another user owns, that has further readers, or that is empty or longer than `Secret.bytesMax`.
+    /// Rejects a file that another user owns, that has further readers, or that is empty or longer than
+    /// `Secret.bytesMax`.
     package static func read(_ path: String, readers: Readers = .nobody) throws(Refusal) -> Secret {
         let content: FileContent
         do throws(FileContent.Failure) {
@@ -54,19 +56,24 @@ package enum SecretFile {
         } catch {
             throw Refusal(description: "\(quoted(path)) \(error.explanation)")
         }
-        guard readers == .anyone || (readers == .group ? content.mode & 0o027 == 0 : !content.isAccessibleToOthers) else {
+        guard readers == .anyone || (readers == .group ? content.mode & 0o027 == 0 : !content.isAccessibleToOthers)
+        else {
             throw Refusal(description: "\(quoted(path)) may be opened by others than its owner: chmod 600 it")
         }
         // Root is exempt, so that it can check files intended for another user's node.
         guard readers == .anyone || !content.isOwnedByAnotherUser || geteuid() == 0 else {
-            throw Refusal(description: "\(quoted(path)) belongs to another user: chown it to the one that the node runs as")
+            throw Refusal(
+                description: "\(quoted(path)) belongs to another user: chown it to the one that the node runs as"
+            )
         }
         var bytes = content.bytes
         if bytes.last == UInt8(ascii: "\n") { bytes.removeLast() }
         if bytes.last == UInt8(ascii: "\r") { bytes.removeLast() }
         let secret: Secret = Secret(trimming: bytes)
         guard (1...Secret.bytesMax).contains(secret.bytes.count) else {
-            throw Refusal(description: "\(quoted(path)) must hold 1 to \(Secret.bytesMax) bytes, holds \(secret.bytes.count)")
+            throw Refusal(
+                description: "\(quoted(path)) must hold 1 to \(Secret.bytesMax) bytes, holds \(secret.bytes.count)"
+            )
         }
         return secret
     }

@@ -2,8 +2,8 @@ import JSONCoding
 
 /// One key of `node.json`: the property that it sets, its valid values and its meaning.
 ///
-/// `SettingKey.all` is the single source for parsing, validation, descriptions of defaults, reload rules, `check-config` and the table in
-/// the documentation.
+/// `SettingKey.all` is the single source for parsing, validation, descriptions of defaults, reload rules,
+/// `check-config` and the table in the documentation.
 package struct SettingKey: Sendable {
     /// The key path, such as `limits.lineBytes`. Sections are not nested.
     package let path: String
@@ -16,7 +16,8 @@ package struct SettingKey: Sendable {
     /// The command-line flag that overrides the file.
     let flag: FlagBinding?
 
-    /// Stores a JSON value in the settings and returns any errors. A flag's value is passed as a number if `parsesFlagAsNumber` is true.
+    /// Stores a JSON value in the settings and returns any errors. A flag's value is passed as a number if
+    /// `parsesFlagAsNumber` is true.
     let decode: @Sendable (JSONValue, inout NodeSettings) -> [ValueError]
     let parsesFlagAsNumber: Bool
     /// Formats the current value for display. Never reveals a secret.
@@ -52,8 +53,13 @@ package struct SettingKey: Sendable {
 
     /// - Parameter fallback: A description of the default, for a default value that is not self-explanatory.
     init<Value>(
-        _ path: String, _ member: any WritableKeyPath<NodeSettings, Value> & Sendable, _ form: ValueFormat<Value>, reloadable: Bool = false,
-        flag: FlagBinding? = nil, fallback: String? = nil, _ meaning: String
+        _ path: String,
+        _ member: any WritableKeyPath<NodeSettings, Value> & Sendable,
+        _ form: ValueFormat<Value>,
+        reloadable: Bool = false,
+        flag: FlagBinding? = nil,
+        fallback: String? = nil,
+        _ meaning: String
     ) {
         let unset = fallback ?? form.format(NodeSettings()[keyPath: member]) ?? "none"
         self.path = path
@@ -82,8 +88,11 @@ package struct SettingKey: Sendable {
 }
 
 extension NodeSettings {
-    /// Returns the keys whose values differ: `changed` lists those that a reload applies, and `fixed` those that require a restart.
-    package static func changedKeys(from old: NodeSettings, to new: NodeSettings) -> (changed: [String], fixed: [String]) {
+    /// Returns the keys whose values differ: `changed` lists those that a reload applies, and `fixed` those that
+    /// require a restart.
+    package static func changedKeys(from old: NodeSettings, to new: NodeSettings) -> (
+        changed: [String], fixed: [String]
+    ) {
         let differing = SettingKey.all.filter { !$0.hasEqualValue(old, new) }
         return (differing.filter(\.isReloadable).map(\.path), differing.filter { !$0.isReloadable }.map(\.path))
     }
@@ -96,11 +105,12 @@ extension NodeSettings {
 
     /// The keys that should have one value on all nodes. Their values are numbers, booleans or texts.
     package static let sharedKeys: [String] = [
-        "authentication", "tls.nodes", "tls.clients", "tls.version", "replication.acks", "replication.applyLagMs", "replication.heartbeatMs",
-        "replication.peerTimeoutMs", "failover.electionTimeoutMs", "failover.mayLoseWrites", "outcomes.keepMs", "backup.repository", "backup.keyFile",
-        "backup.schedule", "backup.keep", "backup.verifySchedule", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile",
-        "backup.caFile", "backup.addressing", "backup.serverSideEncryption", "backup.kmsKeyId", "verify.schedule", "verify.loadPercent",
-        "failover.preferredSite",
+        "authentication", "tls.nodes", "tls.clients", "tls.version", "replication.acks", "replication.applyLagMs",
+        "replication.heartbeatMs", "replication.peerTimeoutMs", "failover.electionTimeoutMs", "failover.mayLoseWrites",
+        "outcomes.keepMs", "backup.repository", "backup.keyFile", "backup.schedule", "backup.keep",
+        "backup.verifySchedule", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile",
+        "backup.caFile", "backup.addressing", "backup.serverSideEncryption", "backup.kmsKeyId", "verify.schedule",
+        "verify.loadPercent", "failover.preferredSite",
     ]
 
     /// The shared keys that differ from their defaults, each with its value as JSON.
@@ -114,9 +124,13 @@ extension NodeSettings {
             uniqueKeysWithValues: changed.map { key in
                 let text = key.displayValue(self)
                 var scratch: NodeSettings = self
-                let isText: Bool = key.decode(JSONValue(content: .string(text), location: TextLocation(line: 1, column: 1)), &scratch).isEmpty
+                let isText: Bool = key.decode(
+                    JSONValue(content: .string(text), location: TextLocation(line: 1, column: 1)),
+                    &scratch
+                ).isEmpty
                 return (key.path, isText ? Self.jsonString(text) : text)
-            })
+            }
+        )
     }
 
     private static func jsonString(_ text: String) -> String {

@@ -9,7 +9,9 @@ extension SettingsDraft {
     mutating func validate() {
         fillInListenHosts()
         if settings.role == .gateway { return checkGateway() }
-        for key in ["gateway.key", "gateway.keyFile"] where isSpecified(key) { recordError(key, "is for a gateway only: take this out") }
+        for key in ["gateway.key", "gateway.keyFile"] where isSpecified(key) {
+            recordError(key, "is for a gateway only: take this out")
+        }
         checkRole()
         checkAddresses()
         checkMySQL()
@@ -23,13 +25,19 @@ extension SettingsDraft {
     /// An address without a host takes that of `listen`, so that a node moves by a change of one key.
     private mutating func fillInListenHosts() {
         let modes: [(String, WritableKeyPath<NodeSettings, ListenMode>)] = [
-            ("mysql.listen", \.mysql.listenMode), ("mysql.masterListen", \.mysql.masterListenMode), ("http.listen", \.http.listenMode),
+            ("mysql.listen", \.mysql.listenMode), ("mysql.masterListen", \.mysql.masterListenMode),
+            ("http.listen", \.http.listenMode),
         ]
         for (key, path) in modes {
-            guard case .addresses(let addresses) = settings[keyPath: path], addresses.contains(where: \.host.isEmpty) else { continue }
-            if !isSpecified("listen") { recordError(key, "has no host, and takes that of listen: set listen, or give host:port") }
+            guard case .addresses(let addresses) = settings[keyPath: path], addresses.contains(where: \.host.isEmpty)
+            else { continue }
+            if !isSpecified("listen") {
+                recordError(key, "has no host, and takes that of listen: set listen, or give host:port")
+            }
             let host: String = settings.listenAddress?.host ?? "127.0.0.1"
-            settings[keyPath: path] = .addresses(addresses.map { $0.host.isEmpty ? NodeAddress(host: host, port: $0.port) : $0 })
+            settings[keyPath: path] = .addresses(
+                addresses.map { $0.host.isEmpty ? NodeAddress(host: host, port: $0.port) : $0 }
+            )
         }
     }
 
@@ -43,16 +51,23 @@ extension SettingsDraft {
         }
         switch settings.role {
         case .master:
-            if isSpecified("master") { recordError("master", "a master follows nobody: take this out, or make the node a slave") }
+            if isSpecified("master") {
+                recordError("master", "a master follows nobody: take this out, or make the node a slave")
+            }
         case .slave, .witness, .gateway:
             if !isSpecified("master") {
-                recordError("master", "must be given for a \(settings.role.rawValue): --master host:port, or \"master\" in the file")
+                recordError(
+                    "master",
+                    "must be given for a \(settings.role.rawValue): --master host:port, or \"master\" in the file"
+                )
             } else if isValid("master"), isValid("listen"), let master = settings.masterAddress,
                 master == settings.listenAddress || master == settings.advertisedAddress
             {
                 recordError("master", "is this node's own address, \(master): name the node to follow")
             }
-            if settings.session.allowsFileAccess { recordError("session.files", "is for a master only: a slave's data comes from its master") }
+            if settings.session.allowsFileAccess {
+                recordError("session.files", "is for a master only: a slave's data comes from its master")
+            }
             if settings.role == .witness { checkWitness() }
         }
     }
@@ -61,45 +76,77 @@ extension SettingsDraft {
     private mutating func checkStoredRole() {
         settings.isRoleConfigured = false
         let message = "must be given: --role master, slave or witness, or \"role\" in the file"
-        guard let data = settings.dataDirectory, settings.listenAddress != nil else { return recordError("role", message) }
-        guard ![StartFiles.state, StartFiles.firstStart].contains(where: { fileExists(data + "/" + $0) }) else { return }
-        recordError("role", message + ". If \(quoted(data)) has lost its data, add this machine again with ddbnode join --force")
+        guard let data = settings.dataDirectory, settings.listenAddress != nil else {
+            return recordError("role", message)
+        }
+        guard ![StartFiles.state, StartFiles.firstStart].contains(where: { fileExists(data + "/" + $0) }) else {
+            return
+        }
+        recordError(
+            "role",
+            message + ". If \(quoted(data)) has lost its data, add this machine again with ddbnode join --force"
+        )
     }
 
     private mutating func checkPeers() {
         settings.isRoleConfigured = false
-        for key in ["role", "master", "id"] where isSpecified(key) { recordError(key, "follows from peers: take one of the two out") }
+        for key in ["role", "master", "id"] where isSpecified(key) {
+            recordError(key, "follows from peers: take one of the two out")
+        }
         if !isSpecified("data") { recordError("data", "must be given with peers") }
-        if settings.database.mode == .external { recordError("peers", "needs a private database: give role and master instead") }
-        if settings.session.allowsFileAccess { recordError("session.files", "is for a master only, and with peers any node may be a slave") }
-        guard settings.authentication == .accounts || settings.peers.contains(where: { !$0.isLoopback }), !isSpecified("cluster.secret"),
-            !isSpecified("cluster.secretFile")
+        if settings.database.mode == .external {
+            recordError("peers", "needs a private database: give role and master instead")
+        }
+        if settings.session.allowsFileAccess {
+            recordError("session.files", "is for a master only, and with peers any node may be a slave")
+        }
+        guard settings.authentication == .accounts || settings.peers.contains(where: { !$0.isLoopback }),
+            !isSpecified("cluster.secret"), !isSpecified("cluster.secretFile")
         else { return }
-        recordError("peers", "these nodes need a secret to recognize each other: set cluster.secret or cluster.secretFile, the same on each")
+        recordError(
+            "peers",
+            """
+            these nodes need a secret to recognize each other: set cluster.secret or cluster.secretFile, the same on \
+            each
+            """
+        )
     }
 
     private static let gatewayKeyPrefixes: [String] = [
-        "role", "master", "peers", "data", "cluster.name", "gateway.", "mysql.listen", "mysql.socket", "mysql.multiStatements", "http.listen",
-        "http.plainProbes",
-        "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops", "limits.connectionsMax", "limits.lineBytes",
-        "limits.pipelinedRequests", "limits.idleMs", "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs",
-        "failover.replay", "failover.whenUnavailable", "shutdown.", "log.level", "log.format",
+        "role", "master", "peers", "data", "cluster.name", "gateway.", "mysql.listen", "mysql.socket",
+        "mysql.multiStatements", "http.listen", "http.plainProbes",
+        "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops",
+        "limits.connectionsMax", "limits.lineBytes", "limits.pipelinedRequests", "limits.idleMs",
+        "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs", "failover.replay",
+        "failover.whenUnavailable", "shutdown.", "log.level", "log.format",
     ]
 
     /// Other keys cause only a warning, because an image may set them for its nodes.
     private mutating func checkGateway() {
         settings.fillRoleDefaults()
-        for key in SettingKey.all.map(\.path) where isSpecified(key) && !Self.gatewayKeyPrefixes.contains(where: key.hasPrefix) {
+        for key in SettingKey.all.map(\.path)
+        where isSpecified(key) && !Self.gatewayKeyPrefixes.contains(where: key.hasPrefix) {
             if key.hasPrefix("cluster.") {
-                recordError(key, "a gateway must not have the cluster's secret: take this out, and give it a key with ddbnode join --gateway")
+                recordError(
+                    key,
+                    """
+                    a gateway must not have the cluster's secret: take this out, and give it a key with ddbnode join \
+                    --gateway
+                    """
+                )
             } else {
                 recordWarning(key, "has no effect on a gateway")
             }
         }
         if !isSpecified("master"), !isSpecified("peers") {
-            recordError("master", "must be given for a gateway: --master host:port of any node, or \"peers\" in the file")
+            recordError(
+                "master",
+                "must be given for a gateway: --master host:port of any node, or \"peers\" in the file"
+            )
         }
-        if settings.limits.connectionsMax > 100_000 { recordError("limits.connectionsMax", "must be at most 100000 on a gateway") }
+        if settings.limits.connectionsMax > 100_000 {
+            recordError("limits.connectionsMax", "must be at most 100000 on a gateway")
+        }
         if settings.mysql.listenMode == .off, !isSpecified("mysql.socket") {
             recordError("mysql.listen", "a gateway needs an address for its application: give one, or mysql.socket")
         }
@@ -119,14 +166,21 @@ extension SettingsDraft {
         }
         if settings.authentication == .accounts, isValid("authentication") {
             recordError(
-                "authentication", "\"accounts\" is for nodes with data; a witness has no database that knows them, and runs no SQL: take this out")
+                "authentication",
+                """
+                \"accounts\" is for nodes with data; a witness has no database that knows them, and runs no SQL: take \
+                this out
+                """
+            )
         }
     }
 
-    /// Refuses a MySQL port beyond loopback unless clients must log in, because MariaDB's accounts are that port's only protection.
+    /// Refuses a MySQL port beyond loopback unless clients must log in, because MariaDB's accounts are that port's only
+    /// protection.
     private mutating func checkMySQL() {
         if settings.role == .witness {
-            for key in ["mysql.listen", "mysql.socket", "mysql.advertise", "mysql.multiStatements"] where isSpecified(key) {
+            for key in ["mysql.listen", "mysql.socket", "mysql.advertise", "mysql.multiStatements"]
+            where isSpecified(key) {
                 recordError(key, "is for nodes with data; a witness runs no SQL: take this out")
             }
         }
@@ -134,9 +188,19 @@ extension SettingsDraft {
             recordError("mysql.advertise", "\(advertise) is no address that others can connect to: name this machine")
         }
         guard settings.authentication == .none, isValid("authentication") else { return }
-        for (key, mode) in [("mysql.listen", settings.mysql.listenMode), ("mysql.masterListen", settings.mysql.masterListenMode)] where isValid(key) {
-            guard case .addresses(let addresses) = mode, let open = addresses.first(where: { !$0.isLoopback }) else { continue }
-            recordError(key, "\(open) can be reached from other machines, and clients need no password: set \"authentication\" to \"accounts\"")
+        for (key, mode) in [
+            ("mysql.listen", settings.mysql.listenMode), ("mysql.masterListen", settings.mysql.masterListenMode),
+        ] where isValid(key) {
+            guard case .addresses(let addresses) = mode, let open = addresses.first(where: { !$0.isLoopback }) else {
+                continue
+            }
+            recordError(
+                key,
+                """
+                \(open) can be reached from other machines, and clients need no password: set \"authentication\" to \
+                \"accounts\"
+                """
+            )
         }
     }
 
@@ -146,11 +210,22 @@ extension SettingsDraft {
         }
         guard isValid("listen"), let listen = settings.listenAddress else { return }
         if listen.isWildcard, !isSpecified("advertise"), !isSpecified("peers") {
-            recordError("listen", "\(listen) is every address of this machine: set \"advertise\" to the one that the other nodes are to use")
+            recordError(
+                "listen",
+                """
+                \(listen) is every address of this machine: set \"advertise\" to the one that the other nodes are to \
+                use
+                """
+            )
         }
         if !listen.isLoopback, isValid("authentication"), settings.authentication == .none, settings.role != .witness {
             recordWarning(
-                "listen", "whoever reaches \(listen) can run SQL: set \"authentication\" to \"accounts\", or keep strangers out by a firewall")
+                "listen",
+                """
+                whoever reaches \(listen) can run SQL: set \"authentication\" to \"accounts\", or keep strangers out \
+                by a firewall
+                """
+            )
         }
     }
 
@@ -158,7 +233,9 @@ extension SettingsDraft {
         if isSpecified("cluster.secret"), isSpecified("cluster.secretFile") {
             return recordError("cluster.secretFile", "give either this or cluster.secret, not both")
         }
-        if let given = settings.cluster.secret, case let trimmed = Secret(trimming: given.bytes), trimmed.bytes.count >= 16 {
+        if let given = settings.cluster.secret, case let trimmed = Secret(trimming: given.bytes),
+            trimmed.bytes.count >= 16
+        {
             settings.cluster.secret = trimmed
         }
         if let path = settings.cluster.secretFile {
@@ -174,8 +251,18 @@ extension SettingsDraft {
         defaultToSharedSecretFile()
         let isLacking = settings.cluster.secret == nil && isValid("cluster.secret") && isValid("cluster.secretFile")
         if isLacking, isValid("listen"), isValid("peers"), let listen = settings.listenAddress, !listen.isLoopback {
-            let advice = "put 16 bytes or more in a file that only you may open and name it as cluster.secretFile, the same on every node"
-            recordError("listen", "\(listen) can be reached from other machines, and there is no secret to tell nodes from strangers: \(advice)")
+            let advice =
+                """
+                put 16 bytes or more in a file that only you may open and name it as cluster.secretFile, the same on \
+                every node
+                """
+            recordError(
+                "listen",
+                """
+                \(listen) can be reached from other machines, and there is no secret to tell nodes from strangers: \
+                \(advice)
+                """
+            )
         }
     }
 
@@ -186,7 +273,8 @@ extension SettingsDraft {
         where isSpecified(key) && !isSpecified(other) && isValid(other) {
             recordError(key, "goes with \(other): give both, or neither")
         }
-        if !settings.tls.operatorCommonNames.isEmpty, settings.tls.caCertificatesPath == nil, isValid("tls.authorities") {
+        if !settings.tls.operatorCommonNames.isEmpty, settings.tls.caCertificatesPath == nil, isValid("tls.authorities")
+        {
             recordError("tls.operators", "needs tls.authorities, which tells whose certificates count")
         }
         guard settings.tls.clientEncryption == .off, isValid("tls.clients") else { return }
@@ -195,21 +283,29 @@ extension SettingsDraft {
         }
     }
 
-    /// If clients must log in, nodes must authenticate too, because a peer that poses as a node could copy all data. A node that listens only
-    /// on loopback and has no secret uses `SharedSecretFile`.
+    /// If clients must log in, nodes must authenticate too, because a peer that poses as a node could copy all data. A
+    /// node that listens only on loopback and has no secret uses `SharedSecretFile`.
     private mutating func defaultToSharedSecretFile() {
-        guard settings.authentication == .accounts, settings.role != .witness, settings.cluster.secret == nil else { return }
-        guard isValid("authentication"), isValid("cluster.secret"), isValid("cluster.secretFile"), settings.listenAddress?.isLoopback ?? true else {
+        guard settings.authentication == .accounts, settings.role != .witness, settings.cluster.secret == nil else {
+            return
+        }
+        guard isValid("authentication"), isValid("cluster.secret"), isValid("cluster.secretFile"),
+            settings.listenAddress?.isLoopback ?? true
+        else {
             return
         }
         guard let path = SharedSecretFile.path else {
             let advice = "name a file with the nodes' secret as cluster.secretFile, the same on every node"
             return recordError(
-                "authentication", "\"accounts\" needs a secret of the nodes, and this user has no home folder to keep one in: \(advice)")
+                "authentication",
+                "\"accounts\" needs a secret of the nodes, and this user has no home folder to keep one in: \(advice)"
+            )
         }
         settings.cluster.secretFile = path
         // If the file does not exist yet, the node creates it at startup.
-        if SharedSecretFile.exists(path) { settings.cluster.secret = readSecret(from: path, for: "authentication", bytesMin: 16) }
+        if SharedSecretFile.exists(path) {
+            settings.cluster.secret = readSecret(from: path, for: "authentication", bytesMin: 16)
+        }
     }
 
     /// Reads a secret file. If it is unusable, records a problem and returns nil.
@@ -218,7 +314,10 @@ extension SettingsDraft {
             let secret = try SecretFile.read(path)
             if secret.bytes.count >= bytesMin { return secret }
             if secret.untrimmedBytes.count >= bytesMin { return Secret(bytes: secret.untrimmedBytes) }
-            recordError(key, "\(quoted(path)) must hold \(bytesMin) to \(Secret.bytesMax) bytes, holds \(secret.bytes.count)")
+            recordError(
+                key,
+                "\(quoted(path)) must hold \(bytesMin) to \(Secret.bytesMax) bytes, holds \(secret.bytes.count)"
+            )
         } catch {
             recordError(key, error.description)
         }
@@ -229,8 +328,12 @@ extension SettingsDraft {
         guard isValid("database.mode") else { return }
         switch settings.database.mode {
         case .private:
-            for key in ["socket", "host", "port", "user", "password", "passwordFile"] where isSpecified("database.\(key)") {
-                recordError("database.\(key)", "is for an external database: set database.mode to \"external\", or take this out")
+            for key in ["socket", "host", "port", "user", "password", "passwordFile"]
+            where isSpecified("database.\(key)") {
+                recordError(
+                    "database.\(key)",
+                    "is for an external database: set database.mode to \"external\", or take this out"
+                )
             }
             // The text protocol's request limit grows with `max_allowed_packet`, unless it is set explicitly.
             if !isSpecified("limits.lineBytes"), let bytes = settings.database.maxAllowedPacketBytes {
@@ -245,50 +348,73 @@ extension SettingsDraft {
         }
     }
 
-    /// Refuses a named time zone for a new cluster, whose time zone tables are empty. A new slave receives the master's.
+    /// Refuses a named time zone for a new cluster, whose time zone tables are empty. A new slave receives the
+    /// master's.
     private mutating func checkTimeZone() {
-        guard settings.role != .slave, let zone = settings.database.options[DatabaseOption.timeZone], zone.first?.isLetter == true,
-            zone.uppercased() != "SYSTEM"
+        guard settings.role != .slave, let zone = settings.database.options[DatabaseOption.timeZone],
+            zone.first?.isLetter == true, zone.uppercased() != "SYSTEM"
         else {
             return
         }
-        guard let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" }), !fileExists(data + "/mariadb")
+        guard let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" }),
+            !fileExists(data + "/mariadb")
         else { return }
         recordError(
             "database.options",
-            "default_time_zone: a new database has no time zone tables; give an offset such as \"+01:00\", or start the node with TZ=\(zone)")
+            """
+            default_time_zone: a new database has no time zone tables; give an offset such as \"+01:00\", or start the \
+            node with TZ=\(zone)
+            """
+        )
     }
 
     private mutating func checkDataDirectory() {
         guard let data = settings.dataDirectory, isValid("data"), !fileExists(data + "/node.state") else { return }
         if fileExists(data + "/" + StartFiles.restoring), !fileExists(data + "/mariadb") {
-            return recordError("data", "\(quoted(data)) holds an unfinished restore: run the restore again, or empty the directory")
+            return recordError(
+                "data",
+                "\(quoted(data)) holds an unfinished restore: run the restore again, or empty the directory"
+            )
         }
-        guard ["ibdata1", "aria_log_control", "mysql/db.frm", "mysql.ibd"].contains(where: { fileExists(data + "/" + $0) }) else { return }
+        guard
+            ["ibdata1", "aria_log_control", "mysql/db.frm", "mysql.ibd"].contains(where: { fileExists(data + "/" + $0) }
+            )
+        else { return }
         recordError(
             "data",
             """
-            \(quoted(data)) is a MariaDB data directory, and the node would start an empty database beside its files: choose an empty directory. \
-            To found a cluster on this data, stop its server and move the directory to <data>/mariadb of the master
-            """)
+            \(quoted(data)) is a MariaDB data directory, and the node would start an empty database beside its files: \
+            choose an empty directory. To found a cluster on this data, stop its server and move the directory to \
+            <data>/mariadb of the master
+            """
+        )
     }
 
     private func fileExists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
     private mutating func checkExternalDatabase() {
         switch (isSpecified("database.socket"), isSpecified("database.host")) {
-        case (false, false): recordError("database.mode", "an external database must be named: set database.socket or database.host")
+        case (false, false):
+            recordError("database.mode", "an external database must be named: set database.socket or database.host")
         case (true, true): recordError("database.host", "give either this or database.socket, not both")
         case (true, false):
-            if isSpecified("database.port") { recordError("database.port", "goes with database.host; a socket has no port: take this out") }
+            if isSpecified("database.port") {
+                recordError("database.port", "goes with database.host; a socket has no port: take this out")
+            }
         case (false, true): break
         }
         if isValid("authentication"), settings.authentication == .none {
             recordWarning(
                 "authentication",
-                "with \"none\" clients run SQL as database.user itself, and nothing but the gate stands before the server: set it to \"accounts\"")
+                """
+                with \"none\" clients run SQL as database.user itself, and nothing but the gate stands before the \
+                server: set it to \"accounts\"
+                """
+            )
         }
-        if !isSpecified("database.user") { recordError("database.user", "must be given for an external database: the account the node works as") }
+        if !isSpecified("database.user") {
+            recordError("database.user", "must be given for an external database: the account the node works as")
+        }
         if isSpecified("database.password"), isSpecified("database.passwordFile") {
             recordError("database.passwordFile", "give either this or database.password, not both")
         } else if let path = settings.database.passwordFile {
@@ -298,14 +424,23 @@ extension SettingsDraft {
 
     private mutating func checkReplication() {
         let replication = settings.replication
-        if isValid("replication.heartbeatMs"), isValid("replication.peerTimeoutMs"), replication.peerTimeoutMs <= 2 * replication.heartbeatMs {
-            let message = "must be more than twice replication.heartbeatMs (\(replication.heartbeatMs)), is \(replication.peerTimeoutMs)"
+        if isValid("replication.heartbeatMs"), isValid("replication.peerTimeoutMs"),
+            replication.peerTimeoutMs <= 2 * replication.heartbeatMs
+        {
+            let message =
+                """
+                must be more than twice replication.heartbeatMs (\(replication.heartbeatMs)), is \
+                \(replication.peerTimeoutMs)
+                """
             recordError("replication.peerTimeoutMs", message)
         }
         let segment = replication.journalSegmentBytes
         let most = replication.journalBytesMax
         if isValid("replication.journalSegmentBytes"), isValid("replication.journalBytesMax"), most < 2 * segment {
-            recordError("replication.journalBytesMax", "must be at least twice replication.journalSegmentBytes (\(segment)), is \(most)")
+            recordError(
+                "replication.journalBytesMax",
+                "must be at least twice replication.journalSegmentBytes (\(segment)), is \(most)"
+            )
         }
     }
 
@@ -313,7 +448,13 @@ extension SettingsDraft {
     mutating func warnAboutExposedSecrets(isOpenToOthers: Bool) {
         guard isOpenToOthers else { return }
         for key in ["cluster.secret", "database.password", "gateway.key"] where isSpecified(key) {
-            recordWarning(key, "others than the file's owner may read this: chmod 600 the file, or put it in a file of its own (\(key)File)")
+            recordWarning(
+                key,
+                """
+                others than the file's owner may read this: chmod 600 the file, or put it in a file of its own \
+                (\(key)File)
+                """
+            )
         }
     }
 }

@@ -47,11 +47,14 @@ struct SettingsDraft {
         problems.append(makeProblem(path, message))
     }
 
-    mutating func recordWarning(_ path: String, _ message: String) { settings.warnings.append(makeProblem(path, message).description) }
+    mutating func recordWarning(_ path: String, _ message: String) {
+        settings.warnings.append(makeProblem(path, message).description)
+    }
 
     private func makeProblem(_ path: String, _ message: String) -> Problem {
         switch origins[path] {
-        case .file(let place), .defaults(let place): Problem(source: filePath, place: place, key: path, message: message)
+        case .file(let place), .defaults(let place):
+            Problem(source: filePath, place: place, key: path, message: message)
         case .flag(let name): Problem(key: name, message: message)
         case .cluster, nil: Problem(key: path, message: message)
         }
@@ -76,12 +79,18 @@ extension SettingsDraft {
             return recordFileError("must be a JSON object, is \(document.content.displayText)")
         }
         for member in members where member.name != "defaults" { apply(member, isDefault: false) }
-        for member in members where member.name == "defaults" { for inner in section(member) { apply(inner, isDefault: true) } }
+        for member in members where member.name == "defaults" {
+            for inner in section(member) { apply(inner, isDefault: true) }
+        }
     }
 
     private mutating func apply(_ member: JSONMember, isDefault: Bool) {
-        guard Self.sectionNames.contains(member.name) else { return apply(member, path: member.name, isTop: true, isDefault: isDefault) }
-        for inner in section(member) { apply(inner, path: "\(member.name).\(inner.name)", isTop: false, isDefault: isDefault) }
+        guard Self.sectionNames.contains(member.name) else {
+            return apply(member, path: member.name, isTop: true, isDefault: isDefault)
+        }
+        for inner in section(member) {
+            apply(inner, path: "\(member.name).\(inner.name)", isTop: false, isDefault: isDefault)
+        }
     }
 
     private mutating func section(_ member: JSONMember) -> [JSONMember] {
@@ -99,7 +108,13 @@ extension SettingsDraft {
     private mutating func apply(_ member: JSONMember, path: String, isTop: Bool, isDefault: Bool) {
         guard let key = SettingKey.named(path), isTop != path.contains(".") else {
             problems.append(
-                Problem(source: filePath, place: member.location, key: printableKey(path), message: unknownKeyMessage(path, isTop: isTop)))
+                Problem(
+                    source: filePath,
+                    place: member.location,
+                    key: printableKey(path),
+                    message: unknownKeyMessage(path, isTop: isTop)
+                )
+            )
             return
         }
         guard !member.value.content.isNull else { return }
@@ -113,17 +128,21 @@ extension SettingsDraft {
     }
 
     private func unknownKeyMessage(_ path: String, isTop: Bool) -> String {
-        if isTop, SettingKey.named(path) != nil { return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}" }
+        if isTop, SettingKey.named(path) != nil {
+            return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}"
+        }
         // Computing a suggestion is slow, so skip it for errors that will not be listed.
         let near =
             problems.count < ConfigProblems.listedProblemsMax
             ? suggestedKey(for: path, among: SettingKey.all.map(\.path) + (isTop ? Self.sectionNames : [])) : nil
-        return near.map { "unknown key; did you mean \"\($0)\"?" } ?? "unknown key; Docs/Configuration.md lists them all"
+        return near.map { "unknown key; did you mean \"\($0)\"?" }
+            ?? "unknown key; Docs/Configuration.md lists them all"
     }
 
     mutating func apply(_ environment: EnvironmentVariables) {
         let names = Set(SettingKey.all.map(\.variableName))
-        // `DDBNODE_CLUSTER_SECRET_FILE` is the file form of `cluster.secret`, so it does not also set `cluster.secretFile`.
+        // `DDBNODE_CLUSTER_SECRET_FILE` is the file form of `cluster.secret`, so it does not also set
+        // `cluster.secretFile`.
         let fileForms = Set(names.map { $0 + EnvironmentVariables.fileSuffix })
         for key in SettingKey.all where !fileForms.contains(key.variableName) {
             do throws(EnvironmentVariables.Failure) {
@@ -133,11 +152,15 @@ extension SettingsDraft {
                 recordError(key.path, error.message)
             }
         }
-        // Other programs set variables with this prefix too, so an unknown one is reported only if it looks like a typing error.
-        for name in environment.names where name.hasPrefix(EnvironmentVariables.settingPrefix) && !names.contains(name) && !fileForms.contains(name) {
+        // Other programs set variables with this prefix too, so an unknown one is reported only if it looks like a
+        // typing error.
+        for name in environment.names
+        where name.hasPrefix(EnvironmentVariables.settingPrefix) && !names.contains(name) && !fileForms.contains(name) {
             let short = { (name: String) in String(name.dropFirst(EnvironmentVariables.settingPrefix.count)) }
             guard let near = suggestedKey(for: short(name), among: names.sorted().map(short)) else { continue }
-            settings.warnings.append("\(name): unknown variable; did you mean \(EnvironmentVariables.settingPrefix)\(near)?")
+            settings.warnings.append(
+                "\(name): unknown variable; did you mean \(EnvironmentVariables.settingPrefix)\(near)?"
+            )
         }
     }
 
@@ -150,7 +173,9 @@ extension SettingsDraft {
             if faults.isEmpty { return }
             if firstFaults.isEmpty { firstFaults = faults }
         }
-        for fault in firstFaults { recordError(key.path, (fault.memberName.map { printableKey($0) + ": " } ?? "") + fault.message) }
+        for fault in firstFaults {
+            recordError(key.path, (fault.memberName.map { printableKey($0) + ": " } ?? "") + fault.message)
+        }
     }
 
     mutating func apply(_ flags: CommandLineFlags) {
@@ -159,8 +184,10 @@ extension SettingsDraft {
             origins[key.path] = .flag(flag.name)
             invalidKeys.remove(key.path)
             let isNumber: Bool = key.parsesFlagAsNumber && Int(text) != nil
-            let content: JSONValue.Content = flag.isSwitch ? .bool(text == "true") : isNumber ? .number(text) : .string(text)
-            for fault in key.decode(JSONValue(content: content, location: TextLocation(line: 1, column: 1)), &settings) {
+            let content: JSONValue.Content =
+                flag.isSwitch ? .bool(text == "true") : isNumber ? .number(text) : .string(text)
+            for fault in key.decode(JSONValue(content: content, location: TextLocation(line: 1, column: 1)), &settings)
+            {
                 recordError(key.path, fault.message)
             }
         }
@@ -172,7 +199,8 @@ extension SettingsDraft {
         let usesRepository: Bool = repository != nil && settings.backup.repository ?? repository == repository
         for key in SettingKey.all where !isSpecified(key.path) && key.path != SettingKey.optionsPath {
             let isAccess: Bool = ClusterKeys.backupAccess.contains(key.path)
-            let isShared: Bool = isAccess ? usesRepository : ClusterKeys.isSettable(key.path) || key.path == ClusterKeys.votes
+            let isShared: Bool =
+                isAccess ? usesRepository : ClusterKeys.isSettable(key.path) || key.path == ClusterKeys.votes
             if isShared, let text = cluster[key.path], settings.role != .witness || !key.path.hasPrefix("mysql.") {
                 apply(text, from: .cluster, to: key)
             } else if let value = defaults[key.path], !isAccess || !usesRepository {
@@ -186,7 +214,9 @@ extension SettingsDraft {
     /// Each layer overrides single options of those below it.
     private mutating func mergeOptions(_ cluster: [String: String]) {
         var initial: NodeSettings = NodeSettings()
-        if let value = defaults[SettingKey.optionsPath] { _ = SettingKey.named(SettingKey.optionsPath)?.decode(value, &initial) }
+        if let value = defaults[SettingKey.optionsPath] {
+            _ = SettingKey.named(SettingKey.optionsPath)?.decode(value, &initial)
+        }
         var shared: [DatabaseOption] = []
         for (key, value) in cluster.sorted(by: <) {
             guard let name = ClusterKeys.option(in: key) else { continue }
@@ -194,23 +224,28 @@ extension SettingsDraft {
             shared.append(DatabaseOption(name: name, value: value))
         }
         let stack: [([DatabaseOption], Origin?)] = [
-            (initial.database.options, defaults[SettingKey.optionsPath].map { .defaults($0.location) }), (shared, .cluster),
-            (settings.database.options, origins[SettingKey.optionsPath]),
+            (initial.database.options, defaults[SettingKey.optionsPath].map { .defaults($0.location) }),
+            (shared, .cluster), (settings.database.options, origins[SettingKey.optionsPath]),
         ]
         settings.database.options = stack.reduce([]) { lower, layer in
             let last: [String: DatabaseOption] = Dictionary(layer.0.map { ($0.plainName, $0) }) { $1 }
             return lower.filter { last[$0.plainName] == nil }
                 + layer.0.filter { last[$0.plainName] == $0 || DatabaseOption.additiveNames.contains($0.plainName) }
         }
-        for (options, origin) in stack { for option in options { origins[ClusterKeys.optionPrefix + option.plainName] = origin } }
+        for (options, origin) in stack {
+            for option in options { origins[ClusterKeys.optionPrefix + option.plainName] = origin }
+        }
     }
 
-    private static let sectionNames = Set(SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) })
-        .sorted()
+    private static let sectionNames = Set(
+        SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) }
+    )
+    .sorted()
 }
 
 /// Formats a key for display, quoting it unless it is short, printable ASCII without spaces.
 private func printableKey(_ name: String) -> String {
-    let isPlain = name.utf8.count <= 80 && name.unicodeScalars.allSatisfy { $0.isASCII && $0.value > 0x20 && $0.value != 0x7F }
+    let isPlain =
+        name.utf8.count <= 80 && name.unicodeScalars.allSatisfy { $0.isASCII && $0.value > 0x20 && $0.value != 0x7F }
     return isPlain ? name : quoted(name)
 }

@@ -32,7 +32,11 @@ package struct SettingsSource: Sendable {
     /// Fills in what the process has determined at its start.
     package var complete: @Sendable (NodeSettings) -> NodeSettings = { $0 }
 
-    package init(file: String?, flags: CommandLineFlags = CommandLineFlags(), environment: EnvironmentVariables = EnvironmentVariables([:])) {
+    package init(
+        file: String?,
+        flags: CommandLineFlags = CommandLineFlags(),
+        environment: EnvironmentVariables = EnvironmentVariables([:])
+    ) {
         self.file = file
         self.flags = flags
         self.environment = environment
@@ -40,7 +44,10 @@ package struct SettingsSource: Sendable {
 
     /// Whether reading again can give other settings or certificates.
     package var hasFiles: Bool {
-        file != nil || environment.names.contains { $0.hasPrefix("DDBNODE_") && $0.hasSuffix("_FILE") || $0.hasPrefix("DDBNODE_TLS_") }
+        file != nil
+            || environment.names.contains {
+                $0.hasPrefix("DDBNODE_") && $0.hasSuffix("_FILE") || $0.hasPrefix("DDBNODE_TLS_")
+            }
     }
 
     /// Reads the file (up to 1 MiB) and the secret files that it refers to. Reports all errors together.
@@ -49,7 +56,9 @@ package struct SettingsSource: Sendable {
     package func load(cluster: [String: String] = [:]) -> Result<LoadedSettings, ConfigProblems> {
         let content: FileContent?
         do throws(FileContent.Failure) {
-            content = try file.map { path throws(FileContent.Failure) in try FileContent.read(path, bytesMax: JSONReader.fileBytesMax) }
+            content = try file.map { path throws(FileContent.Failure) in
+                try FileContent.read(path, bytesMax: JSONReader.fileBytesMax)
+            }
         } catch {
             var draft: SettingsDraft = SettingsDraft(source: file)
             draft.recordFileError(error.explanation)
@@ -61,11 +70,16 @@ package struct SettingsSource: Sendable {
 
     /// Returns the valid values, for a tool that needs only some of them.
     package func loadValidParts(cluster: [String: String] = [:]) -> NodeSettings {
-        makeDraft(file.flatMap { try? FileContent.read($0, bytesMax: JSONReader.fileBytesMax) }?.bytes, cluster: cluster).settings
+        makeDraft(
+            file.flatMap { try? FileContent.read($0, bytesMax: JSONReader.fileBytesMax) }?.bytes,
+            cluster: cluster
+        ).settings
     }
 
     /// Loads the settings as if the file had these contents.
-    package func load(_ bytes: [UInt8]?, isOpenToOthers: Bool = false, cluster: [String: String] = [:]) -> Result<LoadedSettings, ConfigProblems> {
+    package func load(_ bytes: [UInt8]?, isOpenToOthers: Bool = false, cluster: [String: String] = [:]) -> Result<
+        LoadedSettings, ConfigProblems
+    > {
         var draft: SettingsDraft = makeDraft(bytes, cluster: cluster)
         if draft.isFullyParsed {
             draft.validate()

@@ -1,5 +1,5 @@
-/// Returns the candidate that the unknown key `path` most likely means: a similar name in the same section, or the same name in another
-/// section. Returns nil if there is none.
+/// Returns the candidate that the unknown key `path` most likely means: a similar name in the same section, or the same
+/// name in another section. Returns nil if there is none.
 func suggestedKey(for path: String, among candidates: [String]) -> String? {
     guard path.utf8.count <= 80 else { return nil }
     let wanted = KeyParts(path)
@@ -9,7 +9,9 @@ func suggestedKey(for path: String, among candidates: [String]) -> String? {
         if parts.name == wanted.name { return (candidate, 1) }
         return parts.section == wanted.section ? (candidate, editDistance(wanted.name, parts.name)) : nil
     }
-    guard let best = rated.min(by: { $0.distance < $1.distance }), best.distance <= max(1, wanted.name.count / 4) else { return nil }
+    guard let best = rated.min(by: { $0.distance < $1.distance }), best.distance <= max(1, wanted.name.count / 4) else {
+        return nil
+    }
     return best.0
 }
 

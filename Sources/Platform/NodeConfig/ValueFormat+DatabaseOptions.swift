@@ -20,15 +20,22 @@ extension ValueFormat<[DatabaseOption]> {
                     } else if let value {
                         options.append(DatabaseOption(name: name, value: value))
                     } else {
-                        let message = "must be a text on one line, a number, true or false, is \(member.value.content.displayText)"
+                        let message =
+                            """
+                            must be a text on one line, a number, true or false, is \(member.value.content.displayText)
+                            """
                         faults.append(MemberError(name: member.name, location: member.value.location, message: message))
                     }
                 }
                 return faults.isEmpty ? .value(options) : .invalidMembers(faults)
             },
             format: {
-                $0.isEmpty ? nil : $0.map { "\($0.name)=\(isSecretOption($0.name, value: $0.value) ? "(hidden)" : $0.value)" }.joined(separator: " ")
-            })
+                $0.isEmpty
+                    ? nil
+                    : $0.map { "\($0.name)=\(isSecretOption($0.name, value: $0.value) ? "(hidden)" : $0.value)" }
+                        .joined(separator: " ")
+            }
+        )
     }
 
     private static var optionsMax: Int { 200 }
@@ -37,7 +44,8 @@ extension ValueFormat<[DatabaseOption]> {
         switch content {
         case .bool(let value): value ? "ON" : "OFF"
         case .number(let text): text.utf8.count <= 64 ? text : nil
-        case .string(let text): text.utf8.count <= 4096 && text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) ? text : nil
+        case .string(let text):
+            text.utf8.count <= 4096 && text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) ? text : nil
         case .null, .array, .object: nil
         }
     }
@@ -48,7 +56,8 @@ extension ValueFormat<[DatabaseOption]> {
 
     private static func refusal(ofName name: String) -> String? {
         let letters = name.utf8
-        guard (2...64).contains(letters.count), letters.allSatisfy(isNameByte), letters.first != UInt8(ascii: "_") else {
+        guard (2...64).contains(letters.count), letters.allSatisfy(isNameByte), letters.first != UInt8(ascii: "_")
+        else {
             return "an option's name is 2 to 64 small letters, digits, - or _, without the leading --"
         }
         return nil

@@ -28,38 +28,48 @@ struct ValueFormat<Value: Equatable & Sendable>: Sendable {
 extension ValueFormat {
     /// Creates a format that reports one error for an invalid value, instead of one for each invalid member.
     init(
-        _ explanation: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
+        _ explanation: String,
+        readsNumbers: Bool = false,
+        read: @escaping @Sendable (JSONValue.Content) -> Value?,
         write: @escaping @Sendable (Value) -> String?
     ) {
         self.init(
-            validValuesDescription: explanation, parsesFlagAsNumber: readsNumbers, parse: { read($0.content).map(ParseResult.value) ?? .wrongFormat },
-            format: write)
+            validValuesDescription: explanation,
+            parsesFlagAsNumber: readsNumbers,
+            parse: { read($0.content).map(ParseResult.value) ?? .wrongFormat },
+            format: write
+        )
     }
 
     /// Returns the same format for an optional setting.
     func optional() -> ValueFormat<Value?> {
         ValueFormat<Value?>(
-            validValuesDescription: validValuesDescription, parsesFlagAsNumber: parsesFlagAsNumber,
+            validValuesDescription: validValuesDescription,
+            parsesFlagAsNumber: parsesFlagAsNumber,
             parse: { json in
                 switch parse(json) {
                 case .value(let value): .value(value)
                 case .wrongFormat: .wrongFormat
-                case .invalidMembers(let faults): .invalidMembers(faults.map { .init(name: $0.name, location: $0.location, message: $0.message) })
+                case .invalidMembers(let faults):
+                    .invalidMembers(faults.map { .init(name: $0.name, location: $0.location, message: $0.message) })
                 }
             },
-            format: { $0.flatMap(format) })
+            format: { $0.flatMap(format) }
+        )
     }
 }
 
 extension ValueFormat<Int> {
     static func integer(_ range: ClosedRange<Int>, explanation: String? = nil) -> Self {
         Self(
-            explanation ?? "\(range.lowerBound) to \(range.upperBound)", readsNumbers: true,
+            explanation ?? "\(range.lowerBound) to \(range.upperBound)",
+            readsNumbers: true,
             read: { content in
                 guard case .number(let text) = content, let value = Int(text), range.contains(value) else { return nil }
                 return value
             },
-            write: { String($0) })
+            write: { String($0) }
+        )
     }
 }
 
@@ -71,7 +81,8 @@ extension ValueFormat<Bool> {
                 guard case .bool(let value) = content else { return nil }
                 return value
             },
-            write: { String($0) })
+            write: { String($0) }
+        )
     }
 }
 
@@ -84,11 +95,14 @@ extension ValueFormat<String> {
                 guard case .string(let text) = content, holds(text) else { return nil }
                 return text
             },
-            write: { $0 })
+            write: { $0 }
+        )
     }
 
     /// A file or directory path. Relative paths are resolved against the working directory.
-    static var path: Self { text("a path of 1 to 4095 bytes") { (1...4095).contains($0.utf8.count) && !$0.utf8.contains(0) } }
+    static var path: Self {
+        text("a path of 1 to 4095 bytes") { (1...4095).contains($0.utf8.count) && !$0.utf8.contains(0) }
+    }
 }
 
 extension ValueFormat<SecretInFile> {
@@ -97,20 +111,24 @@ extension ValueFormat<SecretInFile> {
         return Self(
             path.validValuesDescription,
             read: { content in
-                guard case .string(let text) = content, (1...4095).contains(text.utf8.count), !text.utf8.contains(0) else { return nil }
+                guard case .string(let text) = content, (1...4095).contains(text.utf8.count), !text.utf8.contains(0)
+                else { return nil }
                 return SecretInFile(path: text)
             },
-            write: { $0.path })
+            write: { $0.path }
+        )
     }
 }
 
 extension ValueFormat<CommitAcks> {
     static var acks: Self {
         Self(
-            "0 to \(CommitAcks.slavesMax), or \"majority\"", readsNumbers: true,
+            "0 to \(CommitAcks.slavesMax), or \"majority\"",
+            readsNumbers: true,
             read: { content in
                 switch content {
-                case .number(let text): Int(text).flatMap { (0...CommitAcks.slavesMax).contains($0) ? .slaves($0) : nil }
+                case .number(let text):
+                    Int(text).flatMap { (0...CommitAcks.slavesMax).contains($0) ? .slaves($0) : nil }
                 case .string("majority"): .majority
                 default: nil
                 }
@@ -121,19 +139,22 @@ extension ValueFormat<CommitAcks> {
                 case .slaves(let count): "\(count)"
                 case .majority: "\"majority\""
                 }
-            })
+            }
+        )
     }
 }
 
 extension ValueFormat<NodeID> {
     static var nodeID: Self {
         Self(
-            "1 to 254", readsNumbers: true,
+            "1 to 254",
+            readsNumbers: true,
             read: { content in
                 guard case .number(let text) = content else { return nil }
                 return NodeID(text).flatMap { $0 <= .max ? $0 : nil }
             },
-            write: { $0.description })
+            write: { $0.description }
+        )
     }
 }
 
@@ -143,10 +164,13 @@ extension ValueFormat<NodeAddress> {
         Self(
             explanation,
             read: { content in
-                guard case .string(let text) = content, text.utf8.count <= 300, let address = NodeAddress(text) else { return nil }
+                guard case .string(let text) = content, text.utf8.count <= 300, let address = NodeAddress(text) else {
+                    return nil
+                }
                 return port.contains(address.port) ? address : nil
             },
-            write: { $0.description })
+            write: { $0.description }
+        )
     }
 }
 
@@ -157,12 +181,15 @@ extension ValueFormat<[NodeAddress]> {
             read: { content in
                 guard case .array(let values) = content, values.count <= 32 else { return nil }
                 let addresses = values.compactMap { value -> NodeAddress? in
-                    guard case .string(let text) = value.content, text.utf8.count <= 300, let address = NodeAddress(text) else { return nil }
+                    guard case .string(let text) = value.content, text.utf8.count <= 300,
+                        let address = NodeAddress(text)
+                    else { return nil }
                     return address.port > 0 && !address.isWildcard ? address : nil
                 }
                 return Set(addresses).count == values.count ? addresses : nil
             },
-            write: { $0.isEmpty ? nil : $0.map(\.description).joined(separator: ", ") })
+            write: { $0.isEmpty ? nil : $0.map(\.description).joined(separator: ", ") }
+        )
     }
 }
 
@@ -183,7 +210,8 @@ extension ValueFormat<ListenMode> {
                 let addresses = texts.compactMap { text -> NodeAddress? in
                     guard case .string(let text) = text, text.utf8.count <= 300 else { return nil }
                     // The validation replaces the empty host.
-                    return text.hasPrefix(":") ? UInt16(text.dropFirst()).map { NodeAddress(host: "", port: $0) } : NodeAddress(text)
+                    return text.hasPrefix(":")
+                        ? UInt16(text.dropFirst()).map { NodeAddress(host: "", port: $0) } : NodeAddress(text)
                 }
                 return addresses.count == texts.count ? .addresses(addresses) : nil
             },
@@ -193,14 +221,16 @@ extension ValueFormat<ListenMode> {
                 case .off: "off"
                 case .addresses(let addresses): addresses.map(\.description).joined(separator: ", ")
                 }
-            })
+            }
+        )
     }
 }
 
 extension ValueFormat<[String]> {
     private static var namesMax: Int { 100 }
 
-    /// A shell line or an argument list. The command is never displayed, because it may contain a secret such as a webhook URL.
+    /// A shell line or an argument list. The command is never displayed, because it may contain a secret such as a
+    /// webhook URL.
     static var command: Self {
         Self(
             "a line for /bin/sh, or a list of a program and its arguments",
@@ -212,12 +242,15 @@ extension ValueFormat<[String]> {
                 default: return nil
                 }
                 let words = parts.compactMap { part -> String? in
-                    guard case .string(let text) = part, text.utf8.count <= 4096, !text.utf8.contains(0) else { return nil }
+                    guard case .string(let text) = part, text.utf8.count <= 4096, !text.utf8.contains(0) else {
+                        return nil
+                    }
                     return text
                 }
                 return words.count == parts.count ? words : nil
             },
-            write: { $0.isEmpty ? nil : "(hidden)" })
+            write: { $0.isEmpty ? nil : "(hidden)" }
+        )
     }
 
     static var nameList: Self {
@@ -226,12 +259,15 @@ extension ValueFormat<[String]> {
             read: { content in
                 guard case .array(let values) = content, values.count <= namesMax else { return nil }
                 let names = values.compactMap { value -> String? in
-                    guard case .string(let text) = value.content, (1...200).contains(text.utf8.count) else { return nil }
+                    guard case .string(let text) = value.content, (1...200).contains(text.utf8.count) else {
+                        return nil
+                    }
                     return text
                 }
                 return names.count == values.count ? names : nil
             },
-            write: { $0.isEmpty ? nil : $0.joined(separator: ", ") })
+            write: { $0.isEmpty ? nil : $0.joined(separator: ", ") }
+        )
     }
 }
 
@@ -253,7 +289,8 @@ extension ValueFormat<[String: String]> {
                 }
                 return tags
             },
-            write: { $0.isEmpty ? nil : $0.map { "\($0)=\($1)" }.sorted().joined(separator: " ") })
+            write: { $0.isEmpty ? nil : $0.map { "\($0)=\($1)" }.sorted().joined(separator: " ") }
+        )
     }
 }
 
@@ -265,7 +302,8 @@ extension ValueFormat<Secret> {
                 guard case .string(let text) = content, bytes.contains(text.utf8.count) else { return nil }
                 return Secret(bytes: Array(text.utf8))
             },
-            write: { $0.description })
+            write: { $0.description }
+        )
     }
 }
 
@@ -279,6 +317,7 @@ extension ValueFormat where Value: RawRepresentable & CaseIterable, Value.RawVal
                 guard case .string(let text) = content else { return nil }
                 return Value(rawValue: text)
             },
-            write: { $0.rawValue })
+            write: { $0.rawValue }
+        )
     }
 }

@@ -3,8 +3,8 @@ import Glibc
 import Synchronization
 package import SystemIO
 
-/// The audit log: operator commands, failed logins, and changes to this node and its cluster. Each event is written as a JSON line to a
-/// dedicated file, regardless of the log level. The most recent events are also kept in memory.
+/// The audit log: operator commands, failed logins, and changes to this node and its cluster. Each event is written as
+/// a JSON line to a dedicated file, regardless of the log level. The most recent events are also kept in memory.
 package final class AuditLog: Sendable {
     package static let shared = AuditLog()
     /// Slow statements are logged by the same mechanism as audit events, to a separate file.
@@ -56,22 +56,30 @@ package final class AuditLog: Sendable {
 
     package init(name: String = "audit log") { self.name = name }
 
-    /// Calls `listener` for each later event, on the thread that adds the event. Unprivileged events (see `addEvent`) are excluded.
-    package func setListener(_ listener: @escaping @Sendable (Event) -> Void) { state.withLock { $0.listener = listener } }
+    /// Calls `listener` for each later event, on the thread that adds the event. Unprivileged events (see `addEvent`)
+    /// are excluded.
+    package func setListener(_ listener: @escaping @Sendable (Event) -> Void) {
+        state.withLock { $0.listener = listener }
+    }
 
-    /// Starts appending to the file at `path`. At half of `bytesMax`, the file is rotated to `.old`, replacing the previous one.
+    /// Starts appending to the file at `path`. At half of `bytesMax`, the file is rotated to `.old`, replacing the
+    /// previous one.
     package func startWriting(_ path: String, bytesMax: Int) throws(SystemError) {
         let earlier = try Self.readLastEvents(of: path)
         file.path = path
         overflowFile.path = path + ".overflow"
         try open(file)
         state.withLock { state in
-            state.recentEvents = Array((earlier.suffix(Self.recentEventsMax) + state.recentEvents).suffix(Self.recentEventsMax))
+            state.recentEvents = Array(
+                (earlier.suffix(Self.recentEventsMax) + state.recentEvents).suffix(Self.recentEventsMax)
+            )
             state.fileBytesMax = bytesMax
         }
     }
 
-    package func setSizeLimit(bytesMax: Int) { state.withLock { if $0.fileBytesMax != nil { $0.fileBytesMax = bytesMax } } }
+    package func setSizeLimit(bytesMax: Int) {
+        state.withLock { if $0.fileBytesMax != nil { $0.fileBytesMax = bytesMax } }
+    }
 
     /// The last `recentEventsMax` events, oldest first.
     package var recentEvents: [Event] { state.withLock(\.recentEvents) }
@@ -80,13 +88,22 @@ package final class AuditLog: Sendable {
     package var writeFailure: String? { state.withLock(\.writeFailure) }
 
     /// Adds an event without blocking. `fields` must not contain secrets.
-    /// - Parameter isUnprivileged: Whether any client can trigger the event, at any rate. So that a flood cannot displace other events,
-    ///   unprivileged events are limited to half of the recent events, of the write queue and of the file. The excess for the file goes to
-    ///   the `.overflow` file.
-    package func addEvent(_ what: String, _ fields: [(String, String)], isUnprivileged: Bool = false, at time: String = WallClock.iso8601Timestamp())
-    {
+    /// - Parameter isUnprivileged: Whether any client can trigger the event, at any rate. So that a flood cannot
+    ///   displace other events, unprivileged events are limited to half of the recent events, of the write queue and of
+    ///   the file. The excess for the file goes to the `.overflow` file.
+    package func addEvent(
+        _ what: String,
+        _ fields: [(String, String)],
+        isUnprivileged: Bool = false,
+        at time: String = WallClock.iso8601Timestamp()
+    ) {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
-        let event = Event(time: time, name: what, detailsJSON: LineLogHandler.json(fields), isUnprivileged: isUnprivileged)
+        let event = Event(
+            time: time,
+            name: what,
+            detailsJSON: LineLogHandler.json(fields),
+            isUnprivileged: isUnprivileged
+        )
         let mayWait = state.withLock { state in
             if state.recentEvents.count == Self.recentEventsMax {
                 let untrusted = state.recentEvents.indices.filter { state.recentEvents[$0].isUnprivileged }
@@ -124,7 +141,10 @@ package final class AuditLog: Sendable {
         }
         var lines = fields.map { LineLogHandler.json($0) + "\n" } ?? ""
         if dropped > 0 {
-            lines += LineLogHandler.json([("time", WallClock.iso8601Timestamp()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n"
+            lines +=
+                LineLogHandler.json([
+                    ("time", WallClock.iso8601Timestamp()), ("event", "lines are missing"), ("count", "\(dropped)"),
+                ]) + "\n"
         }
         let file = isUnprivileged && file.sizeBytes > bytesMax / 4 && !wasMovedOrDeleted(file) ? overflowFile : file
         let bytes = Array(((file.hasPartialLine ? "\n" : "") + lines).utf8)

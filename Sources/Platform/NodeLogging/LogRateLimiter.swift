@@ -1,11 +1,13 @@
 import ClusterModel
 
-/// Rate-limits repeated log lines. The first occurrence is written immediately, and repeats are summarized with a count at growing intervals.
+/// Rate-limits repeated log lines. The first occurrence is written immediately, and repeats are summarized with a count
+/// at growing intervals.
 ///
 /// A retry loop can therefore log every attempt without flooding the log.
 package struct LogRateLimiter<Line> {
     private static var intervals: Backoff { Backoff(initialMs: 1000, maxMs: 600_000) }
-    /// A line is treated as new once it has not recurred for this long or for twice its current interval, whichever is longer.
+    /// A line is treated as new once it has not recurred for this long or for twice its current interval, whichever is
+    /// longer.
     static var entryExpiryMs: Int { 30_000 }
     private static var trackedLinesMax: Int { 1000 }
 
@@ -19,7 +21,8 @@ package struct LogRateLimiter<Line> {
 
     private var entries: [String: Entry] = [:]
 
-    /// Returns the deduplication key of a line: its message and fields, ignoring `_ms` values and standalone numbers within text.
+    /// Returns the deduplication key of a line: its message and fields, ignoring `_ms` values and standalone numbers
+    /// within text.
     package static func deduplicationKey(_ explanation: String, _ fields: some Sequence<(String, String)>) -> String {
         var key = explanation
         for (name, value) in fields {
@@ -29,14 +32,19 @@ package struct LogRateLimiter<Line> {
                 key += value
                 continue
             }
-            for word in value.split(separator: " ") { key += word.utf8.allSatisfy { (0x30...0x39).contains($0) } ? " #" : " " + word }
+            for word in value.split(separator: " ") {
+                key += word.utf8.allSatisfy { (0x30...0x39).contains($0) } ? " #" : " " + word
+            }
         }
         return key
     }
 
-    /// Records an occurrence. If the line should be written now, returns the number of occurrences that it represents, and otherwise nil.
+    /// Records an occurrence. If the line should be written now, returns the number of occurrences that it represents,
+    /// and otherwise nil.
     package mutating func recordOccurrence(_ key: String, _ line: Line, nowMs: Int) -> Int? {
-        guard var entry = entries[key], nowMs - entry.lastSeenAtMs < max(Self.entryExpiryMs, 2 * entry.interval.currentMs) else {
+        guard var entry = entries[key],
+            nowMs - entry.lastSeenAtMs < max(Self.entryExpiryMs, 2 * entry.interval.currentMs)
+        else {
             // If the table is full, the line is not tracked, so every occurrence is written.
             if entries.count < Self.trackedLinesMax {
                 entries[key] = Entry(nextWriteAtMs: nowMs + Self.intervals.initialMs, lastSeenAtMs: nowMs)
@@ -51,10 +59,12 @@ package struct LogRateLimiter<Line> {
         return count
     }
 
-    /// Returns the suppressed lines that are due, each with its count and the age of its last occurrence. Call periodically.
+    /// Returns the suppressed lines that are due, each with its count and the age of its last occurrence. Call
+    /// periodically.
     package mutating func popDueSummaries(nowMs: Int) -> [(line: Line, count: Int, agoMs: Int)] {
         entries = entries.filter {
-            $0.value.suppressedCount > 0 || nowMs - $0.value.lastSeenAtMs < max(Self.entryExpiryMs, 2 * $0.value.interval.currentMs)
+            $0.value.suppressedCount > 0
+                || nowMs - $0.value.lastSeenAtMs < max(Self.entryExpiryMs, 2 * $0.value.interval.currentMs)
         }
         var lines: [(Line, Int, Int)] = []
         for (key, var entry) in entries where entry.suppressedCount > 0 {

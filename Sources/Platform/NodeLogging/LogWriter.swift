@@ -4,7 +4,8 @@ import Synchronization
 
 /// Writes lines to a descriptor on a background queue, so that a slow reader never blocks the caller.
 ///
-/// Lines are written whole and in order. The buffer is bounded: excess lines are dropped and replaced by a notice with their count.
+/// Lines are written whole and in order. The buffer is bounded: excess lines are dropped and replaced by a notice with
+/// their count.
 package final class LogWriter: Sendable {
     package static let standardError = LogWriter(STDERR_FILENO)
     package static let exitFlushTimeoutMs = 1000
@@ -20,9 +21,12 @@ package final class LogWriter: Sendable {
         /// The number of lines dropped since the last notice.
         var droppedLineCount = 0
         var isWriting = false
-        /// Prints lines without disturbing an interactive prompt. Returns false if this writer should write them itself.
+        /// Prints lines without disturbing an interactive prompt. Returns false if this writer should write them
+        /// itself.
         var printAbovePrompt: (@Sendable ([UInt8]) -> Bool)?
-        var formatDroppedNotice: @Sendable (Int) -> [UInt8] = { Array("\($0) log lines were dropped: standard error was not read\n".utf8) }
+        var formatDroppedNotice: @Sendable (Int) -> [UInt8] = {
+            Array("\($0) log lines were dropped: standard error was not read\n".utf8)
+        }
 
         mutating func enqueue(_ line: [UInt8]) {
             queuedLines.append(line)
@@ -41,16 +45,24 @@ package final class LogWriter: Sendable {
 
     package init(_ descriptor: Int32) { self.descriptor = descriptor }
 
-    func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.formatDroppedNotice = line } }
+    func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) {
+        state.withLock { $0.formatDroppedNotice = line }
+    }
 
     /// Shares the terminal with an interactive prompt. Each chunk is first offered to `screen`, on the log's queue.
-    package func shareTerminal(with screen: @escaping @Sendable ([UInt8]) -> Bool) { state.withLock { $0.printAbovePrompt = screen } }
+    package func shareTerminal(with screen: @escaping @Sendable ([UInt8]) -> Bool) {
+        state.withLock { $0.printAbovePrompt = screen }
+    }
 
     /// Queues a line, which must include its line ending. Never blocks.
     package func write(_ line: [UInt8]) {
         let begins = state.withLock { state in
-            // After a drop, accept lines only once the buffer is half empty. Otherwise the log would alternate between lines and drop notices.
-            guard state.bufferedBytes + line.count <= (state.droppedLineCount > 0 ? Self.bufferedBytesMax / 2 : Self.bufferedBytesMax) else {
+            // After a drop, accept lines only once the buffer is half empty. Otherwise the log would alternate between
+            // lines and drop notices.
+            guard
+                state.bufferedBytes + line.count
+                    <= (state.droppedLineCount > 0 ? Self.bufferedBytesMax / 2 : Self.bufferedBytesMax)
+            else {
                 state.droppedLineCount += 1
                 return false
             }
@@ -82,7 +94,8 @@ package final class LogWriter: Sendable {
         }
     }
 
-    /// Removes and returns the queued lines. Returns nil if there are none, in which case the next `write` restarts the writer.
+    /// Removes and returns the queued lines. Returns nil if there are none, in which case the next `write` restarts the
+    /// writer.
     private func dequeueLines() -> [[UInt8]]? {
         state.withLock { state in
             if state.queuedLines.isEmpty, state.droppedLineCount > 0 { state.enqueue(state.makeDroppedNotice()) }

@@ -25,7 +25,12 @@ package struct NodeLog: Sendable {
         logger = Logger(label: "ddbnode", factory: { _ in LineLogHandler(json: json) })
         Self.setLevel(level)
         LogWriter.standardError.setDroppedNotice { count in
-            LineLogHandler.formatLine(json: json, .warning, "log lines were dropped: standard error was not read", [("count", "\(count)")])
+            LineLogHandler.formatLine(
+                json: json,
+                .warning,
+                "log lines were dropped: standard error was not read",
+                [("count", "\(count)")]
+            )
         }
     }
 
@@ -33,14 +38,29 @@ package struct NodeLog: Sendable {
         LineLogHandler.minimumLevelIndex.store(Logger.Level.allCases.firstIndex(of: level) ?? 0, ordering: .relaxed)
     }
 
-    package func debug(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.debug, explanation(), fields) }
-    package func info(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.info, explanation(), fields) }
-    package func notice(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.notice, explanation(), fields) }
-    package func warning(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.warning, explanation(), fields) }
-    package func error(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, explanation(), fields) }
+    package func debug(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) {
+        log(.debug, explanation(), fields)
+    }
+    package func info(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) {
+        log(.info, explanation(), fields)
+    }
+    package func notice(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) {
+        log(.notice, explanation(), fields)
+    }
+    package func warning(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) {
+        log(.warning, explanation(), fields)
+    }
+    package func error(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) {
+        log(.error, explanation(), fields)
+    }
 
     /// Logs a message and also adds it to the audit log, regardless of the log level.
-    package func logAndAudit(_ explanation: String, _ fields: Fields = [:], as weight: Severity = .notice, isUnprivileged: Bool = false) {
+    package func logAndAudit(
+        _ explanation: String,
+        _ fields: Fields = [:],
+        as weight: Severity = .notice,
+        isUnprivileged: Bool = false
+    ) {
         switch weight {
         case .notice: notice(explanation, fields)
         case .warning: warning(explanation, fields)
@@ -57,7 +77,9 @@ package struct NodeLog: Sendable {
         // Debug lines are not rate-limited.
         guard level > .debug else { return write(line, 1) }
         let key = LogRateLimiter<Line>.deduplicationKey(line.message, fields.map { ($0.key, $0.value) })
-        if let count = Self.rateLimiter.withLock({ $0.recordOccurrence(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
+        if let count = Self.rateLimiter.withLock({ $0.recordOccurrence(key, line, nowMs: EventLoop.nowMs()) }) {
+            write(line, count)
+        }
     }
 
     private func write(_ line: Line, _ count: Int, agoMs: Int = 0) {
@@ -69,7 +91,9 @@ package struct NodeLog: Sendable {
 
     /// Writes the summaries of suppressed lines that are due. Call about once per second.
     package func flushSuppressedLines() {
-        for (line, count, agoMs) in Self.rateLimiter.withLock({ $0.popDueSummaries(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
+        for (line, count, agoMs) in Self.rateLimiter.withLock({ $0.popDueSummaries(nowMs: EventLoop.nowMs()) }) {
+            write(line, count, agoMs: agoMs)
+        }
     }
 }
 
@@ -100,7 +124,12 @@ package struct LineLogHandler: LogHandler {
         LogWriter.standardError.write(Self.formatLine(json: json, event.level, event.message.description, pairs))
     }
 
-    package static func formatLine(json: Bool, _ level: Logger.Level, _ explanation: String, _ pairs: [(String, String)]) -> [UInt8] {
+    package static func formatLine(
+        json: Bool,
+        _ level: Logger.Level,
+        _ explanation: String,
+        _ pairs: [(String, String)]
+    ) -> [UInt8] {
         let all = [("time", WallClock.iso8601Timestamp()), ("level", "\(level)"), ("msg", explanation)] + pairs
         return Array(((json ? Self.json(all) : formatKeyValuePairs(all)) + "\n").utf8)
     }

@@ -1,7 +1,8 @@
 import CSystem
 import Glibc
 
-/// The wall clock, for display and for other nodes. Never measure intervals with it, because it can jump by any amount at any time.
+/// The wall clock, for display and for other nodes. Never measure intervals with it, because it can jump by any amount
+/// at any time.
 package enum WallClock {
     /// Milliseconds since the Unix epoch.
     package static func unixTimeMs() -> UInt64 { unixTimeMicroseconds() / 1000 }

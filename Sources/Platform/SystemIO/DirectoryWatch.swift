@@ -1,6 +1,7 @@
 import Glibc
 
-/// Collects the names of the entries that are created, deleted or renamed in some directories, through inotify. Reading them never blocks.
+/// Collects the names of the entries that are created, deleted or renamed in some directories, through inotify. Reading
+/// them never blocks.
 package final class DirectoryWatch: Sendable {
     package struct Change: Sendable {
         /// The value that `add` has returned for the directory.
@@ -21,7 +22,11 @@ package final class DirectoryWatch: Sendable {
 
     /// Returns nil if the path is no directory, or does not exist.
     package func add(_ path: String) throws(SystemError) -> Int32? {
-        let id: Int32 = inotify_add_watch(descriptor, path, UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR))
+        let id: Int32 = inotify_add_watch(
+            descriptor,
+            path,
+            UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR)
+        )
         guard id < 0 else { return id }
         guard errno == ENOENT || errno == ENOTDIR else { throw SystemError("inotify_add_watch \(path)") }
         return nil
@@ -37,12 +42,18 @@ package final class DirectoryWatch: Sendable {
             count = read(descriptor, &buffer, buffer.count)
             var offset: Int = 0
             while offset < count {
-                let event: inotify_event = buffer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset, as: inotify_event.self) }
+                let event: inotify_event = buffer.withUnsafeBytes {
+                    $0.loadUnaligned(fromByteOffset: offset, as: inotify_event.self)
+                }
                 let nameOffset: Int = offset + MemoryLayout<inotify_event>.size
                 offset = nameOffset + Int(event.len)
                 if event.mask & UInt32(IN_Q_OVERFLOW) != 0 { hasOverflowed = true }
                 let name: String = String(decoding: buffer[nameOffset..<offset].prefix { $0 != 0 }, as: UTF8.self)
-                if !name.isEmpty { changes.append(Change(watchID: event.wd, name: name, isDirectory: event.mask & UInt32(IN_ISDIR) != 0)) }
+                if !name.isEmpty {
+                    changes.append(
+                        Change(watchID: event.wd, name: name, isDirectory: event.mask & UInt32(IN_ISDIR) != 0)
+                    )
+                }
             }
         } while count > Self.readBytes / 2
         return hasOverflowed ? nil : changes

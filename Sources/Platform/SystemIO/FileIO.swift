@@ -12,7 +12,9 @@ package enum FileIO {
     /// Calls `next` until `count` bytes are read or the input ends. `next` receives the destination, its capacity and
     /// the number of bytes read so far. Like read(2), it returns a byte count, 0 at the end of the input, or -1 with
     /// errno set.
-    package static func readFully(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError) -> [UInt8] {
+    package static func readFully(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError)
+        -> [UInt8]
+    {
         var failure: SystemError?
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { bytes, done in
             while done < count {
@@ -46,7 +48,9 @@ package enum FileIO {
             throw SystemError("open \(path)")
         }
         defer { close(descriptor) }
-        do throws(SystemError) { return try readAll(descriptor, bytesMax: bytesMax) } catch { throw SystemError("read \(path)", error.code) }
+        do throws(SystemError) { return try readAll(descriptor, bytesMax: bytesMax) } catch {
+            throw SystemError("read \(path)", error.code)
+        }
     }
 
     /// Writes at `offset`, or at the descriptor's current offset if that is nil.
@@ -56,7 +60,8 @@ package enum FileIO {
             let count = bytes.withUnsafeBytes { all in
                 let rest = all.baseAddress.map { $0 + done }
                 let left = all.count - done
-                return offset.map { pwrite(descriptor, rest, left, off_t($0 + done)) } ?? Glibc.write(descriptor, rest, left)
+                return offset.map { pwrite(descriptor, rest, left, off_t($0 + done)) }
+                    ?? Glibc.write(descriptor, rest, left)
             }
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { throw SystemError("write") }
@@ -91,7 +96,9 @@ package enum FileIO {
         let parts = path.split(separator: "/")
         for count in parts.indices {
             let directory = (path.hasPrefix("/") ? "/" : "") + parts[...count].joined(separator: "/")
-            if mkdir(directory, count == parts.count - 1 ? mode : 0o755) != 0, errno != EEXIST { throw SystemError("mkdir \(directory)") }
+            if mkdir(directory, count == parts.count - 1 ? mode : 0o755) != 0, errno != EEXIST {
+                throw SystemError("mkdir \(directory)")
+            }
         }
     }
 
@@ -108,7 +115,9 @@ package enum FileIO {
         defer { closedir(handle) }
         var names: [String] = []
         while let entry = readdir(handle) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self)) }
+            let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
+            }
             if name != ".", name != ".." { names.append(name) }
         }
         return names

@@ -1,6 +1,7 @@
 import Glibc
 
-/// The identity and the time of the last change of a file, by which a later change or replacement can be seen without reading it.
+/// The identity and the time of the last change of a file, by which a later change or replacement can be seen without
+/// reading it.
 package struct FileStamp: Equatable, Sendable {
     private let path: String
     private let inode: UInt

@@ -42,7 +42,8 @@ package enum FileTree {
     package static func createTemporary(prefix: String, in parent: String? = nil) throws(SystemError) -> String {
         let parent: String = parent ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template: [CChar] = Array("\(parent)/\(prefix)-\(String(repeating: "X", count: 6))".utf8CString)
-        let path: String? = template.withUnsafeMutableBufferPointer { buffer in buffer.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
+        let path: String? = template.withUnsafeMutableBufferPointer { buffer in
+            buffer.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
         }
         guard let path else { throw SystemError("mkdtemp in \(parent)") }
         return path
@@ -66,7 +67,9 @@ package enum FileTree {
     /// returns the first error number. Descriptors name the directories, so a link that replaces one is not followed.
     private static func walk(_ name: [CChar], in parent: Int32, _ operation: Operation) -> Int32? {
         var status: stat = stat()
-        guard fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else { return [ENOENT, ENOTDIR].contains(errno) ? nil : errno }
+        guard fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else {
+            return [ENOENT, ENOTDIR].contains(errno) ? nil : errno
+        }
         let isDirectory: Bool = status.st_mode & S_IFMT == S_IFDIR
         let failure: Int32? = isDirectory ? walkEntries(of: name, in: parent, operation) : nil
         return operation(parent, name, isDirectory) == 0 || errno == ENOENT ? failure : failure ?? errno

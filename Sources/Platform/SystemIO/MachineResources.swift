@@ -6,13 +6,21 @@ package struct MachineResources {
     private let read: (String) -> String?
 
     /// - Parameter read: returns the content of a file in `/proc` or `/sys`, or nil if it is missing.
-    package init(read: @escaping (String) -> String? = { (try? FileIO.readAll($0, bytesMax: 1 << 20)).map { String(decoding: $0, as: UTF8.self) } }) {
+    package init(
+        read: @escaping (String) -> String? = {
+            (try? FileIO.readAll($0, bytesMax: 1 << 20)).map { String(decoding: $0, as: UTF8.self) }
+        }
+    ) {
         self.read = read
     }
 
     package var memoryBytes: Int? {
-        let total = read("/proc/meminfo")?.split(separator: "\n").first { $0.hasPrefix("MemTotal:") }.flatMap { Self.numbers(in: String($0)).first }
-        let limits = directories(of: "").map { $0 + "/memory.max" } + directories(of: "memory").map { $0 + "/memory.limit_in_bytes" }
+        let total = read("/proc/meminfo")?.split(separator: "\n").first { $0.hasPrefix("MemTotal:") }.flatMap {
+            Self.numbers(in: String($0)).first
+        }
+        let limits =
+            directories(of: "").map { $0 + "/memory.max" }
+            + directories(of: "memory").map { $0 + "/memory.limit_in_bytes" }
         return ([total.map { $0 << 10 }] + limits.map { Self.numbers(in: read($0)).first }).compactMap(\.self).min()
     }
 
@@ -26,8 +34,13 @@ package struct MachineResources {
     package func coreCount(schedulable: Int) -> Int {
         let quotas =
             directories(of: "").map { Self.numbers(in: read($0 + "/cpu.max")) }
-            + directories(of: "cpu").map { Self.numbers(in: read($0 + "/cpu.cfs_quota_us")) + Self.numbers(in: read($0 + "/cpu.cfs_period_us")) }
-        return quotas.filter { $0.count == 2 && $0[0] > 0 && $0[1] > 0 }.map { ($0[0] - 1) / $0[1] + 1 }.reduce(schedulable, min)
+            + directories(of: "cpu").map {
+                Self.numbers(in: read($0 + "/cpu.cfs_quota_us")) + Self.numbers(in: read($0 + "/cpu.cfs_period_us"))
+            }
+        return quotas.filter { $0.count == 2 && $0[0] > 0 && $0[1] > 0 }.map { ($0[0] - 1) / $0[1] + 1 }.reduce(
+            schedulable,
+            min
+        )
     }
 
     /// The process's cgroup and its ancestors, any of which can set a limit. The empty controller name selects cgroup
@@ -35,7 +48,9 @@ package struct MachineResources {
     private func directories(of controller: String) -> [String] {
         for line in read("/proc/self/cgroup")?.split(separator: "\n") ?? [] {
             let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-            guard fields.count == 3, fields[1].split(separator: ",", omittingEmptySubsequences: false).contains(controller[...]) else { continue }
+            guard fields.count == 3,
+                fields[1].split(separator: ",", omittingEmptySubsequences: false).contains(controller[...])
+            else { continue }
             let mount = "/sys/fs/cgroup" + (controller.isEmpty ? "" : "/" + controller)
             let path = fields[2].split(separator: "/")
             return (0...path.count).map { mount + path.prefix($0).map { "/" + $0 }.joined() }
@@ -43,5 +58,7 @@ package struct MachineResources {
         return []
     }
 
-    private static func numbers(in text: String?) -> [Int] { text?.split(whereSeparator: \.isWhitespace).compactMap { Int($0) } ?? [] }
+    private static func numbers(in text: String?) -> [Int] {
+        text?.split(whereSeparator: \.isWhitespace).compactMap { Int($0) } ?? []
+    }
 }

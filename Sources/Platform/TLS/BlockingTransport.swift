@@ -39,7 +39,9 @@ package final class BlockingTransport {
     package func decrypt(_ bytes: ArraySlice<UInt8>) throws(TransportError) -> DecryptionResult {
         var found = DecryptionResult()
         let opened = try bytes.withUnsafeBytes { raw in
-            Result { () throws(TransportError) in try transport.decrypt(raw, into: plaintextBuffer, answering: &found.replyRecords) }
+            Result { () throws(TransportError) in
+                try transport.decrypt(raw, into: plaintextBuffer, answering: &found.replyRecords)
+            }
         }.get()
         found.plaintext = Array(plaintextBuffer[..<opened.count])
         found.isEndOfStream = opened.isEndOfStream

@@ -21,7 +21,10 @@ final class Certificate {
     }
 
     var names: CertificateNames {
-        CertificateNames(subject: Self.derBytes(of: X509_get_subject_name(pointer)), issuer: Self.derBytes(of: X509_get_issuer_name(pointer)))
+        CertificateNames(
+            subject: Self.derBytes(of: X509_get_subject_name(pointer)),
+            issuer: Self.derBytes(of: X509_get_issuer_name(pointer))
+        )
     }
 
     /// The subject's common name, or nil unless there is exactly one.
@@ -62,7 +65,8 @@ final class Certificate {
 }
 
 enum PEM {
-    /// Calls `next` with a BIO over `text` until it returns false, and returns the number of PEM objects read. Throws on a malformed object.
+    /// Calls `next` with a BIO over `text` until it returns false, and returns the number of PEM objects read. Throws
+    /// on a malformed object.
     @discardableResult
     static func readObjects(_ text: [UInt8], _ next: (OpaquePointer?) -> Bool) throws(TransportError) -> Int {
         let memory = BIO_new(BIO_s_mem())

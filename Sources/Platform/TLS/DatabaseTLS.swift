@@ -1,10 +1,12 @@
 package import EventLoop
 import Synchronization
 
-/// TLS from the node to its private database, for accounts that require TLS. MariaDB checks an account's REQUIRE clause against the node's
-/// connection, so that connection must have the same TLS properties as the client's connection to the node.
+/// TLS from the node to its private database, for accounts that require TLS. MariaDB checks an account's REQUIRE clause
+/// against the node's connection, so that connection must have the same TLS properties as the client's connection to
+/// the node.
 ///
-/// MariaDB checks a certificate's subject and issuer, so the node's own CA issues a certificate with the client's subject and issuer.
+/// MariaDB checks a certificate's subject and issuer, so the node's own CA issues a certificate with the client's
+/// subject and issuer.
 package final class DatabaseTLS: Sendable {
     private static let cachedContextsMax = 256
 
@@ -14,7 +16,8 @@ package final class DatabaseTLS: Sendable {
     package let serverIdentity: TLSIdentity
     private let cachedContexts = Mutex<[NegotiatedTLS: TLSContext]>([:])
 
-    /// - Parameter isTrustedByServer: whether MariaDB trusts the node's CA. If false, the node presents no client certificates.
+    /// - Parameter isTrustedByServer: whether MariaDB trusts the node's CA. If false, the node presents no client
+    ///   certificates.
     package init(isTrustedByServer: Bool) throws(TransportError) {
         self.isTrustedByServer = isTrustedByServer
         caIdentity = try TLSIdentity.generate("ddbnode", .authority)
@@ -30,7 +33,10 @@ package final class DatabaseTLS: Sendable {
         let identity = try (isTrustedByServer ? client.certificate : nil).map { (names) throws(TransportError) in
             try caIdentity.issueIdentity(names.issuer, .authority).issueIdentity(names.subject, .client)
         }
-        let new = try TLSContext.forOutgoingToServer(identity: identity, ciphers: client.version == "TLSv1.3" ? client.cipher : nil)
+        let new = try TLSContext.forOutgoingToServer(
+            identity: identity,
+            ciphers: client.version == "TLSv1.3" ? client.cipher : nil
+        )
         cachedContexts.withLock {
             if $0.count >= Self.cachedContextsMax { $0 = [:] }
             $0[client] = new

@@ -4,7 +4,8 @@ import Synchronization
 
 /// The TLS configuration of a node's connections, shared by all event loops.
 package final class Encryption: Sendable {
-    /// The cluster secrets. During a rotation, nodes also accept the former secret and use it to reach nodes that lack the new one.
+    /// The cluster secrets. During a rotation, nodes also accept the former secret and use it to reach nodes that lack
+    /// the new one.
     package struct Secrets: Sendable, Equatable {
         package var current: [UInt8]
         package var former: [[UInt8]]
@@ -35,12 +36,13 @@ package final class Encryption: Sendable {
         var certificateValidity: (start: Int, end: Int)?
     }
 
-    /// A fallback to plaintext ends after this time. A fallback to a former secret has no time limit. If it fails after this time, the node
-    /// tries the current secret again.
+    /// A fallback to plaintext ends after this time. A fallback to a former secret has no time limit. If it fails after
+    /// this time, the node tries the current secret again.
     private let fallbackDurationMs: Int
 
     private let state = Mutex(State())
-    /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and the end of `fallbackDurationMs`.
+    /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and the
+    /// end of `fallbackDurationMs`.
     private let fallbacksByAddress = Mutex<[String: (method: Int, untilMs: Int)]>([:])
 
     /// - Parameters:
@@ -55,7 +57,11 @@ package final class Encryption: Sendable {
     package func setSecrets(_ secrets: Secrets?, isRequired: Bool) {
         var methods = (secrets?.all ?? []).map { secret in
             ConnectMethod(
-                secret: secret, context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([ClusterKey(secret: secret)]) })
+                secret: secret,
+                context: Result { () throws(TransportError) in
+                    try TLSContext.forOutgoingToNodes([ClusterKey(secret: secret)])
+                }
+            )
         }
         if let secrets, !isRequired { methods.append(ConnectMethod(secret: secrets.current, context: nil)) }
         state.withLock { state in
@@ -67,7 +73,9 @@ package final class Encryption: Sendable {
         fallbacksByAddress.withLock { $0 = [:] }
     }
 
-    private static func makeIncomingContext(_ clients: ClientTLS?, _ secrets: Secrets?) throws(TransportError) -> TLSContext? {
+    private static func makeIncomingContext(_ clients: ClientTLS?, _ secrets: Secrets?) throws(TransportError)
+        -> TLSContext?
+    {
         guard clients != nil || secrets != nil else { return nil }
         return try TLSContext.forIncoming(clients, (secrets?.all ?? []).map(ClusterKey.init))
     }
@@ -77,7 +85,9 @@ package final class Encryption: Sendable {
     /// Starts TLS on a new channel to a node. No data is sent until both sides have proved that they know the secret.
     package func startTLS(_ channel: Channel, to address: String) {
         let methods = state.withLock(\.connectMethods)
-        guard let index = connectMethodIndex(to: address, of: methods), let context = methods[index].context else { return }
+        guard let index = connectMethodIndex(to: address, of: methods), let context = methods[index].context else {
+            return
+        }
         if methods.count > 1 {
             channel.onTLSFailure = { [weak self, fallbackDurationMs] in
                 let nowMs: Int = EventLoop.nowMs()
@@ -87,7 +97,9 @@ package final class Encryption: Sendable {
                 }
             }
         }
-        do throws(TransportError) { channel.startTLS(by: try context.get().makeTransport()) } catch { channel.fail(error) }
+        do throws(TransportError) { channel.startTLS(by: try context.get().makeTransport()) } catch {
+            channel.fail(error)
+        }
     }
 
     private func connectMethodIndex(to address: String, of methods: [ConnectMethod]) -> Int? {
@@ -115,7 +127,8 @@ package final class Encryption: Sendable {
 
     package var validSecrets: [[UInt8]] { state.withLock { $0.secrets?.all ?? [] } }
 
-    /// Whether the channel meets the TLS policy for connections between nodes. The peer must still authenticate afterwards.
+    /// Whether the channel meets the TLS policy for connections between nodes. The peer must still authenticate
+    /// afterwards.
     package func allowsNodeConnection(_ channel: Channel) -> Bool {
         state.withLock { $0.secrets == nil || !$0.requiresNodeTLS } || channel.transport?.isPeerClusterNode ?? false
     }
@@ -125,14 +138,19 @@ package final class Encryption: Sendable {
     /// On a gateway: sets the keys for connections to nodes, the newest first. Without a key, they are not encrypted.
     package func setGatewayKeys(_ keys: [GatewayKey]) {
         let methods: [ConnectMethod] = keys.map { key in
-            ConnectMethod(secret: [], context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([key.preSharedKey]) })
+            ConnectMethod(
+                secret: [],
+                context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([key.preSharedKey]) }
+            )
         }
         state.withLock { $0.connectMethods = methods }
         fallbacksByAddress.withLock { $0 = [:] }
     }
 
     /// Whether a gateway may use the channel. It needs a key if the cluster has a secret, whatever `tls.nodes` says.
-    package func allowsGateway(_ channel: Channel) -> Bool { state.withLock { $0.secrets == nil } || channel.transport?.gatewayKeyID != nil }
+    package func allowsGateway(_ channel: Channel) -> Bool {
+        state.withLock { $0.secrets == nil } || channel.transport?.gatewayKeyID != nil
+    }
 
     /// Whether the channel's gateway key follows from a secret that is no longer accepted.
     package func isGatewayKeyExpired(_ channel: Channel) -> Bool {
@@ -142,14 +160,17 @@ package final class Encryption: Sendable {
 
     /// Returns the key that follows from the current secret, if the gateway has connected with that of a former one.
     package func renewedGatewayKey(for channel: Channel) -> GatewayKey? {
-        guard let used = (channel.transport as? TLSTransport)?.gatewayKey, let secret = state.withLock(\.secrets)?.current else { return nil }
+        guard let used = (channel.transport as? TLSTransport)?.gatewayKey,
+            let secret = state.withLock(\.secrets)?.current
+        else { return nil }
         let current: GatewayKey = GatewayKey(id: used.id, secret: secret)
         return current == used ? nil : current
     }
 
     // MARK: Clients
 
-    /// Applies the settings to new client connections. Nil disables TLS for clients. If this throws, the previous settings remain.
+    /// Applies the settings to new client connections. Nil disables TLS for clients. If this throws, the previous
+    /// settings remain.
     package func setClientTLS(_ clients: ClientTLS?) throws(TransportError) {
         let context = try Self.makeIncomingContext(clients, state.withLock(\.secrets))
         let validity: (start: Int, end: Int)? = clients?.identity.validity
@@ -172,14 +193,17 @@ package final class Encryption: Sendable {
 
     /// Whether the client's certificate has been revoked, or its CA is no longer trusted, since the handshake.
     package func isCertificateRevoked(_ transport: (any Transport)?) -> Bool {
-        guard transport?.negotiatedTLS?.certificate != nil, let transport = transport as? TLSTransport else { return false }
+        guard transport?.negotiatedTLS?.certificate != nil, let transport = transport as? TLSTransport else {
+            return false
+        }
         return !(state.withLock(\.incomingContext).map(transport.isTrusted) ?? false)
     }
 
     /// The key and the certificates presented to clients, or nil if there are none.
     package var clientIdentity: TLSIdentity? { state.withLock { $0.clientTLS?.identity } }
 
-    /// The period in which the certificate presented to clients and its issuer are valid, in seconds since 1970. It is nil if there are none.
+    /// The period in which the certificate presented to clients and its issuer are valid, in seconds since 1970. It is
+    /// nil if there are none.
     package var certificateValidity: (start: Int, end: Int)? { state.withLock(\.certificateValidity) }
 
     /// The time until that period ends, or nil if there are none.

@@ -1,6 +1,7 @@
 import Digests
 
-/// The TLS pre-shared key of a gateway. Nodes derive it from the cluster's secret and the key's ID, so they store nothing for a gateway.
+/// The TLS pre-shared key of a gateway. Nodes derive it from the cluster's secret and the key's ID, so they store
+/// nothing for a gateway.
 package struct GatewayKey: Sendable, Equatable {
     private static let format: String = "ddbkey1"
     private static let identityPrefix: String = "ddbnode gateway "
@@ -20,7 +21,8 @@ package struct GatewayKey: Sendable, Equatable {
     /// Returns nil if the text is not that of a key.
     package init?(text: some StringProtocol) {
         let parts: [String] = text.split(separator: ":").map { String($0) }
-        guard parts.count == 3, parts[0] == Self.format, Self.isID(parts[1]), parts[2].count == 64, Self.isID(parts[2]) else { return nil }
+        guard parts.count == 3, parts[0] == Self.format, Self.isID(parts[1]), parts[2].count == 64, Self.isID(parts[2])
+        else { return nil }
         id = parts[1]
         digits = parts[2]
     }
@@ -28,8 +30,14 @@ package struct GatewayKey: Sendable, Equatable {
     /// Returns the key that a gateway has named in its handshake, if one of the cluster's keys yields it.
     init?(pskIdentity: [UInt8], among clusterKeys: [ClusterKey]) {
         guard pskIdentity.starts(with: Self.identityPrefix.utf8) else { return nil }
-        let id: String = String(decoding: pskIdentity.dropFirst(Self.identityPrefix.utf8.count).prefix { $0 != UInt8(ascii: " ") }, as: UTF8.self)
-        guard Self.isID(id), let key = clusterKeys.map({ GatewayKey(id: id, $0) }).first(where: { $0.preSharedKey.pskIdentity == pskIdentity })
+        let id: String = String(
+            decoding: pskIdentity.dropFirst(Self.identityPrefix.utf8.count).prefix { $0 != UInt8(ascii: " ") },
+            as: UTF8.self
+        )
+        guard Self.isID(id),
+            let key = clusterKeys.map({ GatewayKey(id: id, $0) }).first(where: {
+                $0.preSharedKey.pskIdentity == pskIdentity
+            })
         else { return nil }
         self = key
     }
@@ -41,5 +49,7 @@ package struct GatewayKey: Sendable, Equatable {
     /// The form in which a gateway stores the key.
     package var text: String { "\(Self.format):\(id):\(digits)" }
 
-    var preSharedKey: ClusterKey { ClusterKey(key: Digests.sha256(Array(digits.utf8)), identityPrefix: Self.identityPrefix + id + " ") }
+    var preSharedKey: ClusterKey {
+        ClusterKey(key: Digests.sha256(Array(digits.utf8)), identityPrefix: Self.identityPrefix + id + " ")
+    }
 }

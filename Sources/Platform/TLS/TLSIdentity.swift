@@ -15,13 +15,17 @@ package struct TLSIdentity: Sendable, Equatable {
     func install(in context: OpaquePointer) throws(TransportError) {
         let chain = try Certificate.parseAll(in: certificates)
         guard let own = chain.first else { throw .openSSL("there is no certificate in it") }
-        guard SSL_CTX_use_certificate(context, own.pointer) == 1 else { throw .openSSL("the certificate can't be used") }
+        guard SSL_CTX_use_certificate(context, own.pointer) == 1 else {
+            throw .openSSL("the certificate can't be used")
+        }
         for next in chain.dropFirst() where ddb_add_to_chain(context, next.pointer) != 1 {
             throw .openSSL("an intermediate certificate can't be used")
         }
         let key = try privateKey()
         defer { EVP_PKEY_free(key) }
-        guard SSL_CTX_use_PrivateKey(context, key) == 1 else { throw .openSSL("the key does not match the certificate") }
+        guard SSL_CTX_use_PrivateKey(context, key) == 1 else {
+            throw .openSSL("the key does not match the certificate")
+        }
     }
 
     private func privateKey() throws(TransportError) -> OpaquePointer? {
@@ -35,7 +39,8 @@ package struct TLSIdentity: Sendable, Equatable {
         return found
     }
 
-    /// The period in which the leaf and its issuer are valid, in seconds from now. Clients ignore an expired cross-signed root further on.
+    /// The period in which the leaf and its issuer are valid, in seconds from now. Clients ignore an expired
+    /// cross-signed root further on.
     var validity: (start: Int, end: Int) {
         let chain: [Certificate] = Array(((try? Certificate.parseAll(in: certificates)) ?? []).prefix(2))
         return (chain.map(\.secondsUntilValidity).max() ?? 0, chain.map(\.secondsUntilExpiry).min() ?? -1)
@@ -59,7 +64,15 @@ package struct TLSIdentity: Sendable, Equatable {
         X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, Array(name.utf8.prefix(64)), -1, -1, 0)
         // OpenSSL finds a trusted certificate by its subject, and tries only the first of several with the same one.
         if case .server = kind {
-            X509_NAME_add_entry_by_txt(subject, "OU", MBSTRING_UTF8, String(UInt64.random(in: 0 ... .max), radix: 16), -1, -1, 0)
+            X509_NAME_add_entry_by_txt(
+                subject,
+                "OU",
+                MBSTRING_UTF8,
+                String(UInt64.random(in: 0 ... .max), radix: 16),
+                -1,
+                -1,
+                0
+            )
         }
         return try generate(subject, kind, by: nil)
     }
@@ -76,7 +89,8 @@ package struct TLSIdentity: Sendable, Equatable {
         return try Self.generate(subject, kind, by: self)
     }
 
-    private static func generate(_ subject: OpaquePointer?, _ kind: CertificateKind, by authority: TLSIdentity?) throws(TransportError) -> TLSIdentity
+    private static func generate(_ subject: OpaquePointer?, _ kind: CertificateKind, by authority: TLSIdentity?)
+        throws(TransportError) -> TLSIdentity
     {
         guard let key = ddb_make_key(), let made = X509_new() else { throw .openSSL("cannot generate a key") }
         let certificate = Certificate(made)
@@ -89,7 +103,9 @@ package struct TLSIdentity: Sendable, Equatable {
         X509_gmtime_adj(X509_getm_notAfter(made), validityDays * 86400)
         X509_set_pubkey(made, key)
         X509_set_subject_name(made, subject)
-        let issuer = try authority.map { (it) throws(TransportError) in (try Certificate.parseAll(in: it.certificates).first, try it.privateKey()) }
+        let issuer = try authority.map { (it) throws(TransportError) in
+            (try Certificate.parseAll(in: it.certificates).first, try it.privateKey())
+        }
         defer { if let issuer { EVP_PKEY_free(issuer.1) } }
         X509_set_issuer_name(made, issuer.map { X509_get_subject_name($0.0?.pointer) } ?? subject)
         var extensions = [(NID_subject_key_identifier, "hash")] + kind.extensions
@@ -99,12 +115,20 @@ package struct TLSIdentity: Sendable, Equatable {
         guard X509_sign(made, issuer?.1 ?? key, EVP_sha256()) > 0 else { throw .openSSL("cannot sign the certificate") }
         return TLSIdentity(
             key: PEM.captureOutput { PEM_write_bio_PrivateKey($0, key, nil, nil, 0, nil, nil) },
-            certificates: PEM.captureOutput { PEM_write_bio_X509($0, certificate.pointer) } + (authority?.certificates ?? []))
+            certificates: PEM.captureOutput { PEM_write_bio_X509($0, certificate.pointer) }
+                + (authority?.certificates ?? [])
+        )
     }
 
-    private static func addExtension(_ number: Int32, _ text: String, to certificate: OpaquePointer, by issuer: OpaquePointer) throws(TransportError)
-    {
-        guard let made = ddb_make_extension(issuer, certificate, number, text) else { throw .openSSL("invalid certificate extension \(text)") }
+    private static func addExtension(
+        _ number: Int32,
+        _ text: String,
+        to certificate: OpaquePointer,
+        by issuer: OpaquePointer
+    ) throws(TransportError) {
+        guard let made = ddb_make_extension(issuer, certificate, number, text) else {
+            throw .openSSL("invalid certificate extension \(text)")
+        }
         defer { X509_EXTENSION_free(made) }
         X509_add_ext(certificate, made, -1)
     }
@@ -120,7 +144,9 @@ extension TLSIdentity.CertificateKind {
             [
                 (
                     NID_subject_alt_name,
-                    hosts.map { $0.contains(":") || $0.allSatisfy { $0.isNumber || $0 == "." } ? "IP:\($0)" : "DNS:\($0)" }.joined(separator: ",")
+                    hosts.map {
+                        $0.contains(":") || $0.allSatisfy { $0.isNumber || $0 == "." } ? "IP:\($0)" : "DNS:\($0)"
+                    }.joined(separator: ",")
                 )
             ]
         }

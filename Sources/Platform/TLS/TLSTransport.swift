@@ -22,7 +22,9 @@ final class TLSTransport: Transport {
         guard let ssl = SSL_new(context.pointer) else { throw .openSSL("cannot set up TLS for this connection") }
         self.context = context
         self.ssl = ssl
-        guard let method = Self.bioMethod, let bio = BIO_new(method) else { throw .openSSL("cannot set up TLS for this connection") }
+        guard let method = Self.bioMethod, let bio = BIO_new(method) else {
+            throw .openSSL("cannot set up TLS for this connection")
+        }
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(ssl, bio, bio)
@@ -41,7 +43,11 @@ final class TLSTransport: Transport {
         try capturingOutput(into: &wire) { () throws(TransportError) in try continueHandshake() }
     }
 
-    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    func decrypt(
+        _ bytes: UnsafeRawBufferPointer,
+        into room: UnsafeMutableRawBufferPointer,
+        answering wire: inout [UInt8]
+    ) throws(TransportError)
         -> DecryptedBytes
     {
         encryptedInput = bytes
@@ -59,7 +65,9 @@ final class TLSTransport: Transport {
             let new = SSL_read(ssl, room.baseAddress.map { $0 + count }, Int32(room.count - count))
             guard new <= 0 else {
                 count += Int(new)
-                if encryptedInput.isEmpty, SSL_has_pending(ssl) == 0 { return DecryptedBytes(count: count, isLast: false) }
+                if encryptedInput.isEmpty, SSL_has_pending(ssl) == 0 {
+                    return DecryptedBytes(count: count, isLast: false)
+                }
                 continue
             }
             switch SSL_get_error(ssl, new) {
@@ -71,8 +79,8 @@ final class TLSTransport: Transport {
         return DecryptedBytes(count: count, isLast: false)
     }
 
-    /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Checks for an empty queue first,
-    /// which is much cheaper than clearing.
+    /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Checks for an
+    /// empty queue first, which is much cheaper than clearing.
     private static func clearErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
 
     func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
@@ -80,7 +88,9 @@ final class TLSTransport: Transport {
             Self.clearErrors()
             var done = 0
             while done < bytes.count {
-                let new = bytes.withUnsafeBytes { SSL_write(ssl, $0.baseAddress.map { $0 + done }, Int32(clamping: bytes.count - done)) }
+                let new = bytes.withUnsafeBytes {
+                    SSL_write(ssl, $0.baseAddress.map { $0 + done }, Int32(clamping: bytes.count - done))
+                }
                 guard new > 0 else { throw .openSSL("cannot encrypt data for this connection") }
                 done += Int(new)
             }
@@ -94,7 +104,9 @@ final class TLSTransport: Transport {
     }
 
     /// Appends OpenSSL's output during `body` to `wire`.
-    private func capturingOutput<Value, Problem: Error>(into wire: inout [UInt8], _ body: () throws(Problem) -> Value) throws(Problem) -> Value {
+    private func capturingOutput<Value, Problem: Error>(into wire: inout [UInt8], _ body: () throws(Problem) -> Value)
+        throws(Problem) -> Value
+    {
         swap(&encryptedOutput, &wire)
         defer { swap(&encryptedOutput, &wire) }
         return try body()
@@ -117,14 +129,17 @@ final class TLSTransport: Transport {
         isHandshakeComplete = true
         let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init)
         negotiatedTLS = NegotiatedTLS(
-            version: String(cString: SSL_get_version(ssl)), cipher: String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))),
-            certificate: SSL_get_verify_result(ssl) == Int(X509_V_OK) ? certificate?.names : nil)
+            version: String(cString: SSL_get_version(ssl)),
+            cipher: String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))),
+            certificate: SSL_get_verify_result(ssl) == Int(X509_V_OK) ? certificate?.names : nil
+        )
     }
 
     var gatewayKeyID: String? { isHandshakeComplete ? gatewayKey?.id : nil }
 
     var peerCommonName: String? {
-        guard negotiatedTLS?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init) else { return nil }
+        guard negotiatedTLS?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init)
+        else { return nil }
         return certificate.commonName
     }
 
@@ -135,9 +150,16 @@ final class TLSTransport: Transport {
     func isTrusted(by new: TLSContext) -> Bool {
         guard new.trustStoreDigest != verifiedTrustStoreDigest else { return true }
         defer { ERR_clear_error() }
-        guard let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init), let check = X509_STORE_CTX_new() else { return false }
+        guard let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init), let check = X509_STORE_CTX_new()
+        else { return false }
         defer { X509_STORE_CTX_free(check) }
-        guard X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(new.pointer), certificate.pointer, SSL_get_peer_cert_chain(ssl)) == 1,
+        guard
+            X509_STORE_CTX_init(
+                check,
+                SSL_CTX_get_cert_store(new.pointer),
+                certificate.pointer,
+                SSL_get_peer_cert_chain(ssl)
+            ) == 1,
             X509_STORE_CTX_set_default(check, "ssl_client") == 1, X509_verify_cert(check) == 1
         else { return false }
         verifiedTrustStoreDigest = new.trustStoreDigest
@@ -164,7 +186,8 @@ final class TLSTransport: Transport {
     /// Wraps the key in an SSL_SESSION, because OpenSSL treats a pre-shared key as a resumed session.
     private static func makePSKSession(_ ssl: OpaquePointer?, _ key: ClusterKey) -> OpaquePointer? {
         guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, pskCipherSuiteID) else { return nil }
-        guard SSL_SESSION_set1_master_key(session, key.key, key.key.count) == 1, SSL_SESSION_set_cipher(session, cipher) == 1,
+        guard SSL_SESSION_set1_master_key(session, key.key, key.key.count) == 1,
+            SSL_SESSION_set_cipher(session, cipher) == 1,
             SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION) == 1, ddb_place(session) == 1
         else {
             SSL_SESSION_free(session)
@@ -190,7 +213,8 @@ final class TLSTransport: Transport {
     static let findPSKCallback: SSL_psk_find_session_cb_func = { ssl, identity, count, session in
         session?.pointee = nil
         guard let this = transport(of: ssl) else { return 0 }
-        // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any earlier call.
+        // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any
+        // earlier call.
         this.isPeerClusterNode = false
         this.preSharedKey = nil
         this.gatewayKey = nil
@@ -214,7 +238,8 @@ final class TLSTransport: Transport {
         BIO_meth_set_write(method) { bio, bytes, count in
             guard let this = BIO_get_data(bio), let bytes else { return -1 }
             Unmanaged<TLSTransport>.fromOpaque(this).takeUnretainedValue().encryptedOutput.append(
-                contentsOf: UnsafeRawBufferPointer(start: bytes, count: Int(count)))
+                contentsOf: UnsafeRawBufferPointer(start: bytes, count: Int(count))
+            )
             return count
         }
         BIO_meth_set_read(method) { bio, room, count in

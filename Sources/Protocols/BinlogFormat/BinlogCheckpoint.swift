@@ -1,4 +1,5 @@
-/// The event that names the oldest binlog file needed for crash recovery. All transactions in earlier files are durable in the engine.
+/// The event that names the oldest binlog file needed for crash recovery. All transactions in earlier files are durable
+/// in the engine.
 ///
 /// Source: https://mariadb.com/kb/en/binlog_checkpoint_event/
 package struct BinlogCheckpoint: Sendable, Equatable {

@@ -35,10 +35,12 @@ package enum BinlogError: Error, Equatable, CustomStringConvertible {
         case .badMagic: "this is not a binlog file: it does not begin with FE 62 69 6E"
         case .noFormatDescription: "the binlog does not begin with a format description event"
         case .encrypted: "the binlog is encrypted: set encrypt_binlog=OFF in the database"
-        case .unsupportedVersion(let version): "the binlog has format version \(version), but only version 4 is supported"
+        case .unsupportedVersion(let version):
+            "the binlog has format version \(version), but only version 4 is supported"
         case .checksumsOff: "the binlog carries no checksums: set binlog_checksum=CRC32 in the database"
         case .malformed(let type): "a binlog event of type \(type.rawValue) is malformed"
-        case .outsideGroup(let type): "a binlog event of type \(type.rawValue) is outside any transaction: the binlog must have GTIDs"
+        case .outsideGroup(let type):
+            "a binlog event of type \(type.rawValue) is outside any transaction: the binlog must have GTIDs"
         case .groupInterrupted(let gtid): "transaction \(gtid) is incomplete in the binlog"
         case .gap(let gtid, let after): "transaction \(gtid) comes after \(after): what is between them is missing"
         case .incident: "the database says that its binlog has lost events: slaves must be rebuilt from a snapshot"

@@ -11,9 +11,11 @@ package let eventBytesMax = 1 << 30
 
 /// Whether the last four bytes of a complete event are the CRC32 of the preceding bytes.
 ///
-/// MariaDB checksums a format description as if its in-use flag were clear. `FormatDescription` handles that; this function does not.
+/// MariaDB checksums a format description as if its in-use flag were clear. `FormatDescription` handles that; this
+/// function does not.
 package func verifyChecksum(event: UnsafeRawBufferPointer, _ checksum: Checksum) -> Bool {
     guard event.count >= EventHeader.byteCount + checksumBytes else { return false }
     let summed = event.count - checksumBytes
-    return event.littleEndian(at: summed, as: UInt32.self) == checksum(0, UnsafeRawBufferPointer(rebasing: event[..<summed]))
+    return event.littleEndian(at: summed, as: UInt32.self)
+        == checksum(0, UnsafeRawBufferPointer(rebasing: event[..<summed]))
 }

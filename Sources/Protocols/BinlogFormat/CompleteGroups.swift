@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The complete transactions in a chunk of a binlog file. The chunk must start at a transaction boundary but may end anywhere.
+/// The complete transactions in a chunk of a binlog file. The chunk must start at a transaction boundary but may end
+/// anywhere.
 package struct CompleteGroups: Sendable {
     package struct Group: Equatable, Sendable {
         package let gtid: GTID
@@ -20,7 +21,9 @@ package struct CompleteGroups: Sendable {
             try header.checkLength()
             guard header.eventBytes <= piece.count - at else { return }
             let event = UnsafeRawBufferPointer(rebasing: piece[at..<at + header.eventBytes])
-            guard header.type == .formatDescription || verifyChecksum(event: event, checksum) else { throw .badChecksum }
+            guard header.type == .formatDescription || verifyChecksum(event: event, checksum) else {
+                throw .badChecksum
+            }
             at += header.eventBytes
             switch try tracker.received(event) {
             case .groupBegan, .groupContinued: continue

@@ -15,8 +15,8 @@ package struct EventHeader: Sendable, Equatable {
     package let endPosition: UInt32
     package let flags: UInt16
 
-    /// The file is still being written, or its writer crashed. This flag occurs only in a format description and is excluded from its
-    /// checksum.
+    /// The file is still being written, or its writer crashed. This flag occurs only in a format description and is
+    /// excluded from its checksum.
     package static let inUseFlag: UInt16 = 0x0001
     /// The event was generated for the stream and occurs in no file.
     package static let artificialFlag: UInt16 = 0x0020

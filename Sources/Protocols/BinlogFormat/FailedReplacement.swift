@@ -1,7 +1,8 @@
 /// A `CREATE OR REPLACE` of a table or a sequence that has failed on the master.
 ///
-/// The server logs such a statement, with its error, only if it has dropped the former table. A replica runs the statement, and stops unless it
-/// meets the same error. It need not, because it is more permissive and has other locks. So the replica gets the `DROP` instead.
+/// The server logs such a statement, with its error, only if it has dropped the former table. A replica runs the
+/// statement, and stops unless it meets the same error. It need not, because it is more permissive and has other locks.
+/// So the replica gets the `DROP` instead.
 package enum FailedReplacement {
     private static let errorCodeOffset: Int = EventHeader.byteCount + 9
 
@@ -15,8 +16,14 @@ package enum FailedReplacement {
         var fields: [UInt8] = Array(event[..<text.lowerBound])
         fields.replaceSubrange(errorCodeOffset..<(errorCodeOffset + 2), with: [0, 0])
         return SyntheticEvent.encode(
-            .query, timestamp: header.timestamp, flags: header.flags, serverID: header.serverID, endPosition: header.endPosition, checksum: checksum,
-            fields: Array(fields[EventHeader.byteCount...]) + "DROP TABLE IF EXISTS \(name)".utf8)
+            .query,
+            timestamp: header.timestamp,
+            flags: header.flags,
+            serverID: header.serverID,
+            endPosition: header.endPosition,
+            checksum: checksum,
+            fields: Array(fields[EventHeader.byteCount...]) + "DROP TABLE IF EXISTS \(name)".utf8
+        )
     }
 
     /// Accepts only names of printable ASCII, which every character set reads alike, and no executable comment.
@@ -28,6 +35,7 @@ package enum FailedReplacement {
             ( (?: (?: [\w$]+ | `[\x20-_a-~]+` | "[\x20!\#-~]+" ) \. )? (?: [\w$]+ | `[\x20-_a-~]+` | "[\x20!\#-~]+" ) )
             (?= \s* \( | \s+ \w )
         /#
-        return String(decoding: sql, as: UTF8.self).prefixMatch(of: pattern.ignoresCase().asciiOnlyCharacterClasses())?.1
+        return String(decoding: sql, as: UTF8.self).prefixMatch(of: pattern.ignoresCase().asciiOnlyCharacterClasses())?
+            .1
     }
 }

@@ -15,17 +15,21 @@ package struct FormatDescription: Sendable, Equatable {
 
     /// Parses a complete event.
     ///
-    /// Throws if the checksum is wrong or the file is unsupported: its format is not version 4, or its events have no CRC32.
+    /// Throws if the checksum is wrong or the file is unsupported: its format is not version 4, or its events have no
+    /// CRC32.
     package init(event: UnsafeRawBufferPointer, checksum: Checksum) throws(BinlogError) {
         guard let header = EventHeader(event), event.count == header.eventBytes else { throw .truncated }
         guard header.type == .formatDescription else { throw .noFormatDescription }
         // The byte before the checksum names the checksum algorithm. At least the header length field must precede it.
-        guard event.count > Self.headerLengthOffset + 1 + checksumBytes, event[Self.headerLengthOffset] == UInt8(EventHeader.byteCount),
+        guard event.count > Self.headerLengthOffset + 1 + checksumBytes,
+            event[Self.headerLengthOffset] == UInt8(EventHeader.byteCount),
             let version = event.littleEndian(at: Self.versionOffset, as: UInt16.self)
         else { throw .malformed(.formatDescription) }
         guard version == 4 else { throw .unsupportedVersion(version) }
         let bytes = [UInt8](event)
-        guard Self.clearingInUseFlag(bytes).withUnsafeBytes({ verifyChecksum(event: $0, checksum) }) else { throw .badChecksum }
+        guard Self.clearingInUseFlag(bytes).withUnsafeBytes({ verifyChecksum(event: $0, checksum) }) else {
+            throw .badChecksum
+        }
         guard event[event.count - checksumBytes - 1] == 1 else { throw .checksumsOff }
         self.bytes = bytes
         serverVersion = String(decoding: event[Self.serverVersionRange].prefix { $0 != 0 }, as: UTF8.self)
@@ -36,7 +40,8 @@ package struct FormatDescription: Sendable, Equatable {
 
     /// Returns the event with the in-use flag and the creation time cleared.
     ///
-    /// A creation time would make the replica assume that the server has restarted, and drop its replicated temporary tables.
+    /// A creation time would make the replica assume that the server has restarted, and drop its replicated temporary
+    /// tables.
     package func bytesForResumingReplica(_ checksum: Checksum) -> [UInt8] {
         var event = bytesForNewReplica
         event.replaceSubrange(Self.creationTimeRange, with: repeatElement(0, count: Self.creationTimeRange.count))

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The first event of an event group (one transaction or standalone statement). It has the GTID, and flags that say how the group ends.
+/// The first event of an event group (one transaction or standalone statement). It has the GTID, and flags that say how
+/// the group ends.
 ///
 /// Source: https://mariadb.com/kb/en/gtid_event/
 package struct GTIDEvent: Sendable, Equatable {
@@ -34,8 +35,12 @@ package struct GTIDEvent: Sendable, Equatable {
     package var isTransactional: Bool { flags & Self.transactionalFlag != 0 && !isStandalone && !isDDL }
 
     /// Whether the group releases its locks when it ends, and changes no definition.
-    package var isDataChange: Bool { !isDDL && !isStandalone && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0 }
+    package var isDataChange: Bool {
+        !isDDL && !isStandalone && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0
+    }
 
     /// Whether the group is an ordinary transaction on transactional tables, without DDL or XA.
-    package var changesOnlyTransactionalRows: Bool { isTransactional && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0 }
+    package var changesOnlyTransactionalRows: Bool {
+        isTransactional && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0
+    }
 }

@@ -13,13 +13,16 @@ package struct GTIDList: Sendable, Equatable {
     /// Parses a complete event. Throws `malformed` if the entries do not fit in the event.
     package init(event: UnsafeRawBufferPointer) throws(BinlogError) {
         let entries = EventHeader.byteCount + 4
-        guard let count = event.littleEndian(at: EventHeader.byteCount, as: UInt32.self).map({ Int($0 & Self.countMask) }),
+        guard
+            let count = event.littleEndian(at: EventHeader.byteCount, as: UInt32.self).map({ Int($0 & Self.countMask) }
+            ),
             count <= (event.count - entries - checksumBytes) / Self.entryBytes
         else { throw .malformed(.gtidList) }
         var gtids: [GTID] = []
         gtids.reserveCapacity(count)
         for offset in stride(from: entries, to: entries + count * Self.entryBytes, by: Self.entryBytes) {
-            guard let domain = event.littleEndian(at: offset, as: UInt32.self), let server = event.littleEndian(at: offset + 4, as: UInt32.self),
+            guard let domain = event.littleEndian(at: offset, as: UInt32.self),
+                let server = event.littleEndian(at: offset + 4, as: UInt32.self),
                 let sequence = event.littleEndian(at: offset + 8, as: UInt64.self)
             else { throw .malformed(.gtidList) }
             gtids.append(GTID(domain: domain, server: server, sequence: sequence))

@@ -14,8 +14,9 @@ package enum EventStep: Equatable, Sendable {
 
 /// Finds the transaction boundaries in a stream of binlog events.
 ///
-/// Between groups → (GTID event) → in a group → (its last event) → between groups. A transactional group ends with an XID, an XA PREPARE,
-/// or a COMMIT or ROLLBACK query. A standalone group ends with the first event that does not merely supply context for the next.
+/// Between groups → (GTID event) → in a group → (its last event) → between groups. A transactional group ends with an
+/// XID, an XA PREPARE, or a COMMIT or ROLLBACK query. A standalone group ends with the first event that does not merely
+/// supply context for the next.
 ///
 /// The caller must verify checksums.
 package struct GroupTracker: Sendable {
@@ -31,13 +32,15 @@ package struct GroupTracker: Sendable {
     /// Discards the open group. Call this when the stream restarts.
     package mutating func reset() { openGroup = nil }
 
-    /// Classifies an event, given whole with its checksum or as a prefix of at least `prefixBytesMin` bytes. For a prefix, the result
-    /// applies only once the rest of the event has arrived.
+    /// Classifies an event, given whole with its checksum or as a prefix of at least `prefixBytesMin` bytes. For a
+    /// prefix, the result applies only once the rest of the event has arrived.
     ///
-    /// Throws if the event is malformed, out of place or an incident. On `groupInterrupted` the open group is discarded, and the
-    /// interrupting event is not processed.
+    /// Throws if the event is malformed, out of place or an incident. On `groupInterrupted` the open group is
+    /// discarded, and the interrupting event is not processed.
     package mutating func received(_ event: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
-        guard let header = EventHeader(event), event.count >= min(header.eventBytes, Self.prefixBytesMin), event.count <= header.eventBytes else {
+        guard let header = EventHeader(event), event.count >= min(header.eventBytes, Self.prefixBytesMin),
+            event.count <= header.eventBytes
+        else {
             throw .truncated
         }
         try header.checkLength()
@@ -71,12 +74,15 @@ package struct GroupTracker: Sendable {
         return .groupBegan(event.gtid)
     }
 
-    private mutating func receivedGroupEvent(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
+    private mutating func receivedGroupEvent(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError)
+        -> EventStep
+    {
         guard let gtid = openGroup else {
             guard header.flags & EventHeader.ignorableFlag != 0 else { throw .outsideGroup(header.type) }
             return .ignored(header.type)
         }
-        guard try openGroupIsStandalone ? endsStandalone(header, head: head) : endsTransaction(header, head: head) else { return .groupContinued }
+        guard try openGroupIsStandalone ? endsStandalone(header, head: head) : endsTransaction(header, head: head)
+        else { return .groupContinued }
         openGroup = nil
         return .groupEnded(gtid)
     }
@@ -92,7 +98,9 @@ package struct GroupTracker: Sendable {
     private func endsStandalone(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
         guard header.type.carriesRows else { return !header.type.isContextForNextEvent }
         // The flags follow the six-byte table ID. Bit 0 marks the statement's last row event.
-        guard let flags = head.littleEndian(at: EventHeader.byteCount + 6, as: UInt16.self) else { throw .malformed(header.type) }
+        guard let flags = head.littleEndian(at: EventHeader.byteCount + 6, as: UInt16.self) else {
+            throw .malformed(header.type)
+        }
         return flags & 1 != 0
     }
 

@@ -24,12 +24,13 @@ package struct JournalSummary: Sendable, Equatable {
     package var firstGTID: GTID?
     /// The last complete group.
     package var lastGTID: GTID?
-    /// One GTID for each run of consecutive transactions with the same server ID: the run's last complete one. The runs are in file order.
+    /// One GTID for each run of consecutive transactions with the same server ID: the run's last complete one. The runs
+    /// are in file order.
     package var lastGTIDPerServerRun: [GTID] = []
     /// The group that has started but not ended.
     package var openGroup: GTID?
-    /// The length of the usable prefix, which ends after the last complete group or event between groups. A crash can leave a torn tail
-    /// beyond it.
+    /// The length of the usable prefix, which ends after the last complete group or event between groups. A crash can
+    /// leave a torn tail beyond it.
     package var validBytes: UInt64 = 0
     /// The number of bytes scanned.
     package var scannedBytes: UInt64 = 0
@@ -37,7 +38,8 @@ package struct JournalSummary: Sendable, Equatable {
     /// The last complete group in domain 0.
     private var lastOfCluster: GTID?
 
-    /// The position in GTID domain 0 that the next transaction must follow. Nil until a transaction or the GTID list has been read.
+    /// The position in GTID domain 0 that the next transaction must follow. Nil until a transaction or the GTID list
+    /// has been read.
     fileprivate var previousPosition: Position? {
         if let lastOfCluster { return Position(lastOfCluster) }
         return initialGTIDState.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
@@ -53,8 +55,8 @@ package struct JournalSummary: Sendable, Equatable {
 
 /// Verifies the checksums and group boundaries of a journal or binlog file, which is fed in chunks of any size.
 ///
-/// Buffers at most `prefixBytesMax` bytes of any event. A truncated file is not a fault, even if it ends inside an event: see
-/// `JournalSummary.validBytes`. After a fault, `summary` describes the valid data before it.
+/// Buffers at most `prefixBytesMax` bytes of any event. A truncated file is not a fault, even if it ends inside an
+/// event: see `JournalSummary.validBytes`. After a fault, `summary` describes the valid data before it.
 package struct JournalScanner: Sendable {
     /// The maximum buffered prefix of an event. Format descriptions and GTID lists must fit in it.
     package static let prefixBytesMax = 64 << 10
@@ -104,7 +106,9 @@ package struct JournalScanner: Sendable {
     }
 
     private mutating func consumeHeader(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
-        guard fillPrefix(&rest, upTo: EventHeader.byteCount), let header = eventPrefix.withUnsafeBytes({ EventHeader($0) }) else { return }
+        guard fillPrefix(&rest, upTo: EventHeader.byteCount),
+            let header = eventPrefix.withUnsafeBytes({ EventHeader($0) })
+        else { return }
         try header.checkLength()
         if summary.formatDescription == nil, header.type != .formatDescription { throw .noFormatDescription }
         if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.prefixBytesMax {
@@ -158,7 +162,9 @@ package struct JournalScanner: Sendable {
         switch header.type {
         case .formatDescription:
             // This event's checksum excludes the in-use flag, so it is recomputed from the whole event.
-            let description = try withEventPrefix { event throws(BinlogError) in try FormatDescription(event: event, checksum: checksum) }
+            let description = try withEventPrefix { event throws(BinlogError) in
+                try FormatDescription(event: event, checksum: checksum)
+            }
             summary.formatDescription = summary.formatDescription ?? description
         case .startEncryption:
             throw .encrypted
@@ -166,10 +172,14 @@ package struct JournalScanner: Sendable {
             guard checksumVerifier.isValid else { throw .badChecksum }
         }
         if header.type == .gtidList, summary.firstGTID == nil, summary.initialGTIDState == nil {
-            summary.initialGTIDState = try withEventPrefix { event throws(BinlogError) in try GTIDList(event: event).gtids }
+            summary.initialGTIDState = try withEventPrefix { event throws(BinlogError) in
+                try GTIDList(event: event).gtids
+            }
         }
         let step = try passToGroupTracker(header)
-        if case .groupBegan(let gtid) = step, gtid.domain == 0, let before = summary.previousPosition, !before.isFollowed(by: gtid) {
+        if case .groupBegan(let gtid) = step, gtid.domain == 0, let before = summary.previousPosition,
+            !before.isFollowed(by: gtid)
+        {
             throw .gap(gtid, after: before)
         }
         return step
@@ -182,7 +192,9 @@ package struct JournalScanner: Sendable {
     }
 
     /// Calls `eventPrefix.withUnsafeBytes` with a closure that throws a typed error.
-    private func withEventPrefix<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(BinlogError) -> Value {
+    private func withEventPrefix<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value)
+        throws(BinlogError) -> Value
+    {
         try eventPrefix.withUnsafeBytes { bytes in Result { () throws(BinlogError) in try body(bytes) } }.get()
     }
 }

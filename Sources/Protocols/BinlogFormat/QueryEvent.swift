@@ -28,7 +28,8 @@ package struct QueryEvent: Equatable, Sendable {
         readStatusVariables(UnsafeRawBufferPointer(rebasing: event[Self.fixedBytes..<databaseStart]))
     }
 
-    /// A variable does not state its length, so the reading ends at the first unknown one. The server writes these first.
+    /// A variable does not state its length, so the reading ends at the first unknown one. The server writes these
+    /// first.
     private mutating func readStatusVariables(_ variables: UnsafeRawBufferPointer) {
         var offset: Int = 0
         while let code = variables.littleEndian(at: offset, as: UInt8.self) {
@@ -55,7 +56,8 @@ package struct QueryEvent: Equatable, Sendable {
 
     /// Whether the text is exactly COMMIT or ROLLBACK. ROLLBACK TO a savepoint does not end a transaction.
     ///
-    /// `head` is a prefix of the event. An event that extends beyond it is too long to be either word, as is every compressed event.
+    /// `head` is a prefix of the event. An event that extends beyond it is too long to be either word, as is every
+    /// compressed event.
     static func endsTransaction(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
         let text = try textRange(header, head: head)
         guard text.upperBound <= head.count else { return false }
@@ -63,7 +65,9 @@ package struct QueryEvent: Equatable, Sendable {
     }
 
     /// Returns the offsets of the text within the whole event.
-    static func textRange(_ header: EventHeader, head: UnsafeRawBufferPointer, trailerBytes: Int = checksumBytes) throws(BinlogError) -> Range<Int> {
+    static func textRange(_ header: EventHeader, head: UnsafeRawBufferPointer, trailerBytes: Int = checksumBytes)
+        throws(BinlogError) -> Range<Int>
+    {
         guard let databaseBytes = head.littleEndian(at: databaseLengthOffset, as: UInt8.self),
             let statusBytes = head.littleEndian(at: statusLengthOffset, as: UInt16.self)
         else { throw .malformed(header.type) }

@@ -1,12 +1,14 @@
 /// Ends a statement before row events that update or delete, if its first row event did something else.
 ///
-/// A replica decides from a statement's first row event which child tables a cascade may change. A later event of another kind crashes it if
-/// a child has an indexed virtual column. Triggers, REPLACE and upserts log such statements. Splitting is safe, because a replica applies
-/// and checks each row alone, so the parts are statements that the master could have logged in the same transaction.
+/// A replica decides from a statement's first row event which child tables a cascade may change. A later event of
+/// another kind crashes it if a child has an indexed virtual column. Triggers, REPLACE and upserts log such statements.
+/// Splitting is safe, because a replica applies and checks each row alone, so the parts are statements that the master
+/// could have logged in the same transaction.
 ///
-/// Each row event after a split is a statement with only its own table map. A replica would otherwise open the children of the other mapped
-/// tables too, which the master has not opened, and a later SAVEPOINT fails if one of their triggers uses an Aria table. For the same
-/// reason, a statement with several table maps is split from its start if its first row event updates or deletes.
+/// Each row event after a split is a statement with only its own table map. A replica would otherwise open the children
+/// of the other mapped tables too, which the master has not opened, and a later SAVEPOINT fails if one of their
+/// triggers uses an Aria table. For the same reason, a statement with several table maps is split from its start if its
+/// first row event updates or deletes.
 package struct RowStatementSplitter: Sendable {
     /// Sets the end-of-statement flag in a row event that passes in pieces, and replaces its checksum.
     package struct EndPatch: Sendable {
@@ -17,10 +19,14 @@ package struct RowStatementSplitter: Sendable {
         package init(eventBytes: Int) { bodyBytes = eventBytes - checksumBytes }
 
         package mutating func apply(to piece: inout [UInt8], _ checksum: Checksum) {
-            if piece.indices.contains(RowEvent.flagsOffset - offset) { piece[RowEvent.flagsOffset - offset] |= RowEvent.statementEndFlag }
+            if piece.indices.contains(RowEvent.flagsOffset - offset) {
+                piece[RowEvent.flagsOffset - offset] |= RowEvent.statementEndFlag
+            }
             let count = max(0, min(piece.count, bodyBytes - offset))
             if count > 0 { sum = piece[..<count].withUnsafeBytes { checksum(sum, $0) } }
-            for index in count..<piece.count { piece[index] = UInt8(truncatingIfNeeded: sum >> UInt32(8 * (offset + index - bodyBytes))) }
+            for index in count..<piece.count {
+                piece[index] = UInt8(truncatingIfNeeded: sum >> UInt32(8 * (offset + index - bodyBytes)))
+            }
             offset += piece.count
         }
     }
@@ -38,7 +44,10 @@ package struct RowStatementSplitter: Sendable {
     ///
     /// - Parameter nextType: the type of the event that follows. It is evaluated only inside a statement.
     package mutating func forward(
-        _ event: UnsafeRawBufferPointer, nextType: () -> EventType?, _ checksum: Checksum, send: (UnsafeRawBufferPointer) -> Void
+        _ event: UnsafeRawBufferPointer,
+        nextType: () -> EventType?,
+        _ checksum: Checksum,
+        send: (UnsafeRawBufferPointer) -> Void
     ) {
         if let count = heldMapCount, EventHeader(event)?.type == .tableMap {
             heldMapCount = count + 1
@@ -51,14 +60,20 @@ package struct RowStatementSplitter: Sendable {
         copy.withUnsafeBytes(send)
     }
 
-    /// Takes note of an event, of which only a row event may be incomplete, and sends what must precede it. If it returns true, the caller
-    /// must apply an `EndPatch` to the event.
-    package mutating func begin(_ event: UnsafeRawBufferPointer, nextType: () -> EventType?, send: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    /// Takes note of an event, of which only a row event may be incomplete, and sends what must precede it. If it
+    /// returns true, the caller must apply an `EndPatch` to the event.
+    package mutating func begin(
+        _ event: UnsafeRawBufferPointer,
+        nextType: () -> EventType?,
+        send: (UnsafeRawBufferPointer) -> Void
+    ) -> Bool {
         guard let header = EventHeader(event) else { return false }
         if header.type == .gtid { endStatement() }
         if let count = heldMapCount, count > 0 || header.type == .tableMap {
             heldMapCount = nil
-            isSplit = count > 1 && event.count > RowEvent.flagsOffset && RowEvent.Kind(header.type).map { $0 != .write } == true
+            isSplit =
+                count > 1 && event.count > RowEvent.flagsOffset
+                && RowEvent.Kind(header.type).map { $0 != .write } == true
             if !isSplit { sendMaps(send) { _ in true } }
         }
         if header.type == .tableMap, event.count == header.eventBytes { maps.append(contentsOf: event) }

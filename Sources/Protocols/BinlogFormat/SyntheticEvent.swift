@@ -7,16 +7,38 @@ enum SyntheticEvent {
         fields.append(littleEndian: gtid.sequence)
         fields.append(littleEndian: gtid.domain)
         fields += [flags] + repeatElement(0, count: 6)
-        return encode(.gtid, timestamp: timestamp, flags: 0, serverID: gtid.serverID, endPosition: 0, checksum: checksum, fields: fields)
+        return encode(
+            .gtid,
+            timestamp: timestamp,
+            flags: 0,
+            serverID: gtid.serverID,
+            endPosition: 0,
+            checksum: checksum,
+            fields: fields
+        )
     }
     /// Builds a statement that has no current database and no session settings.
     static func query(_ sql: String, timestamp: UInt32, serverID: UInt32, checksum: Checksum) -> [UInt8] {
         // The thread ID, the execution time, three lengths, the error code and the empty database name are all zero.
         let fields = [UInt8](repeating: 0, count: 14) + sql.utf8
-        return encode(.query, timestamp: timestamp, flags: 0, serverID: serverID, endPosition: 0, checksum: checksum, fields: fields)
+        return encode(
+            .query,
+            timestamp: timestamp,
+            flags: 0,
+            serverID: serverID,
+            endPosition: 0,
+            checksum: checksum,
+            fields: fields
+        )
     }
     static func encode(
-        _ type: EventType, timestamp: UInt32, flags: UInt16, serverID: UInt32, endPosition: UInt32, checksum: Checksum, fields: [UInt8]
+        _ type: EventType,
+        timestamp: UInt32,
+        flags: UInt16,
+        serverID: UInt32,
+        endPosition: UInt32,
+        checksum: Checksum,
+        fields: [UInt8]
     ) -> [UInt8] {
         var event: [UInt8] = []
         event.reserveCapacity(EventHeader.byteCount + fields.count + checksumBytes)

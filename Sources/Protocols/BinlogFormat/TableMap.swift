@@ -69,10 +69,12 @@ package struct TableMap {
         return Array(event[offset..<(offset + count)])
     }
 
-    /// Counts the row images of a complete, uncompressed row event with full images. Returns nil if it cannot be parsed.
+    /// Counts the row images of a complete, uncompressed row event with full images. Returns nil if it cannot be
+    /// parsed.
     ///
     /// - Parameter visit: receives the index of the column and the offset of each value that is not NULL.
-    func imageCount(in event: UnsafeRawBufferPointer, bitmapCount: Int, visit: (Int, Int) -> Void = { _, _ in }) -> Int? {
+    func imageCount(in event: UnsafeRawBufferPointer, bitmapCount: Int, visit: (Int, Int) -> Void = { _, _ in }) -> Int?
+    {
         var offset = Self.bodyOffset
         guard let widths, !widths.isEmpty, Self.readCount(event, &offset) == widths.count else { return nil }
         let bitmapBytes = (widths.count + 7) / 8
@@ -105,14 +107,18 @@ package struct TableMap {
     /// Returns the offsets of a column's values in a complete row event, or nil if it cannot be parsed.
     package func offsets(ofColumn wanted: Int, in event: UnsafeRawBufferPointer, type: EventType) -> [Int]? {
         var offsets: [Int] = []
-        let count = imageCount(in: event, bitmapCount: type == .updateRowsV1 ? 2 : 1) { if $0 == wanted { offsets.append($1) } }
+        let count = imageCount(in: event, bitmapCount: type == .updateRowsV1 ? 2 : 1) {
+            if $0 == wanted { offsets.append($1) }
+        }
         return count.map { _ in offsets }
     }
 
     /// Reads a length-encoded number below 65,536.
     private static func readCount(_ event: UnsafeRawBufferPointer, _ offset: inout Int) -> Int? {
         guard offset < event.count, event[offset] <= 0xfc else { return nil }
-        let count = event[offset] < 0xfb ? Int(event[offset]) : event.littleEndian(at: offset + 1, as: UInt16.self).map(Int.init)
+        let count =
+            event[offset] < 0xfb
+            ? Int(event[offset]) : event.littleEndian(at: offset + 1, as: UInt16.self).map(Int.init)
         offset += event[offset] < 0xfb ? 1 : 3
         return count
     }
@@ -120,7 +126,8 @@ package struct TableMap {
     /// `next` consumes one byte of the column's metadata. Returns nil for an unknown type.
     private static func width(of type: UInt8, _ next: () -> Int) -> Width? {
         switch type {
-        // TINYINT and YEAR; SMALLINT; MEDIUMINT, DATE and the old TIME; INT and the old TIMESTAMP; BIGINT and the old DATETIME.
+        // TINYINT and YEAR; SMALLINT; MEDIUMINT, DATE and the old TIME; INT and the old TIMESTAMP; BIGINT and the old
+        // DATETIME.
         case 1, 13: return .fixed(1)
         case 2: return .fixed(2)
         case 9, 10, 11, 14: return .fixed(3)

@@ -1,11 +1,13 @@
 import ClusterModel
 
-/// Joins consecutive transactions that only change rows of transactional tables into one transaction, which has the GTID of the last.
+/// Joins consecutive transactions that only change rows of transactional tables into one transaction, which has the
+/// GTID of the last.
 ///
-/// Each statement keeps its events and its end, so the result is what the master would have logged if one client had run them all in one
-/// transaction.
+/// Each statement keeps its events and its end, so the result is what the master would have logged if one client had
+/// run them all in one transaction.
 struct TransactionMerger {
-    /// The other flags switch checks off, which lets InnoDB load an empty table in a way that lasts for the whole transaction.
+    /// The other flags switch checks off, which lets InnoDB load an empty table in a way that lasts for the whole
+    /// transaction.
     private static let allowedFlags: UInt8 = RowEvent.statementEndFlag | 0x08
 
     private(set) var count: Int = 0
@@ -37,15 +39,16 @@ struct TransactionMerger {
     }
 
     private func isAllowed(_ range: Range<Int>) -> Bool {
-        rowFlags(range).map { $0 & ~Self.allowedFlags == 0 } ?? (type(of: range) == .annotateRows || type(of: range) == .tableMap)
+        rowFlags(range).map { $0 & ~Self.allowedFlags == 0 }
+            ?? (type(of: range) == .annotateRows || type(of: range) == .tableMap)
     }
 
     /// Returns nil unless the event is an uncompressed row event whose flags fit one byte.
     private func rowFlags(_ range: Range<Int>) -> UInt8? {
         let kind = type(of: range)
         let event = event(range)
-        guard kind == .writeRowsV1 || kind == .updateRowsV1 || kind == .deleteRowsV1, event.count > TableMap.bodyOffset + checksumBytes,
-            event[RowEvent.flagsOffset + 1] == 0
+        guard kind == .writeRowsV1 || kind == .updateRowsV1 || kind == .deleteRowsV1,
+            event.count > TableMap.bodyOffset + checksumBytes, event[RowEvent.flagsOffset + 1] == 0
         else { return nil }
         return event[RowEvent.flagsOffset]
     }
@@ -55,7 +58,12 @@ struct TransactionMerger {
         var splitter = RowStatementSplitter()
         splitter.forward(event(gtidEvent), nextType: { nil }, checksum, send: body)
         for range in statementEvents {
-            splitter.forward(event(range), nextType: { EventType(rawValue: bytes[range.upperBound + 4]) }, checksum, send: body)
+            splitter.forward(
+                event(range),
+                nextType: { EventType(rawValue: bytes[range.upperBound + 4]) },
+                checksum,
+                send: body
+            )
         }
         body(event(commitEvent))
     }

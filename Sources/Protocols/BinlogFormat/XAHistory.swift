@@ -2,8 +2,9 @@ import ClusterModel
 
 /// What the end of a binlog says about XA transactions.
 ///
-/// MariaDB writes an XA statement to the binlog and to InnoDB without a two-phase commit between them, and crash recovery does not compare
-/// the two. After a crash, InnoDB may therefore lack an outcome that the binlog has, or hold a transaction that the binlog never prepared.
+/// MariaDB writes an XA statement to the binlog and to InnoDB without a two-phase commit between them, and crash
+/// recovery does not compare the two. After a crash, InnoDB may therefore lack an outcome that the binlog has, or hold
+/// a transaction that the binlog never prepared.
 package struct XAHistory: Sendable {
     private enum Stage: Sendable {
         /// The transaction is prepared, and has logged no row. A replica does not keep it.
@@ -15,7 +16,8 @@ package struct XAHistory: Sendable {
     private struct Entry: Sendable {
         var stage: Stage
         let sequence: UInt64
-        /// Whether an earlier transaction had the same identifier, so that InnoDB's list does not say which one it holds.
+        /// Whether an earlier transaction had the same identifier, so that InnoDB's list does not say which one it
+        /// holds.
         let isReused: Bool
     }
 
@@ -32,7 +34,11 @@ package struct XAHistory: Sendable {
         preparing = nil
         guard let xid = XID(gtidEvent: event, flags: group.flags) else { return }
         if group.flags & GTIDEvent.preparedXAFlag != 0 { preparing = xid }
-        entries[xid] = Entry(stage: preparing == nil ? .completed : .empty, sequence: group.gtid.sequence, isReused: entries[xid] != nil)
+        entries[xid] = Entry(
+            stage: preparing == nil ? .completed : .empty,
+            sequence: group.gtid.sequence,
+            isReused: entries[xid] != nil
+        )
     }
 
     /// Returns the transactions among InnoDB's `prepared` ones that certainly changed nothing.
@@ -42,15 +48,19 @@ package struct XAHistory: Sendable {
 
     /// For a master's binlog: returns the transactions on which it is not known to agree with InnoDB's `prepared` ones.
     ///
-    /// A transaction that the binlog does not name counts too, because `XA COMMIT … ONE PHASE` is logged without its identifier.
+    /// A transaction that the binlog does not name counts too, because `XA COMMIT … ONE PHASE` is logged without its
+    /// identifier.
     package func disagreements(with prepared: Set<XID>) -> Set<XID> {
         let logged: Set<XID> = Set(entries.filter { $0.value.stage == .prepared }.keys)
         let ambiguous: Set<XID> = logged.filter { entries[$0]?.isReused == true }
         return prepared.subtracting(emptyTransactions(among: prepared)).symmetricDifference(logged).union(ambiguous)
     }
 
-    /// For a replica's binlog: returns whether InnoDB lacks the effect of an XA group that follows the replica's recorded position.
+    /// For a replica's binlog: returns whether InnoDB lacks the effect of an XA group that follows the replica's
+    /// recorded position.
     package func isAhead(of prepared: Set<XID>, after sequence: UInt64) -> Bool {
-        entries.contains { xid, entry in entry.sequence > sequence && prepared.contains(xid) != (entry.stage == .prepared) }
+        entries.contains { xid, entry in
+            entry.sequence > sequence && prepared.contains(xid) != (entry.stage == .prepared)
+        }
     }
 }

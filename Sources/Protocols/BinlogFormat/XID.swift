@@ -3,7 +3,8 @@ package struct XID: Hashable, Sendable, CustomStringConvertible {
     private let global: String
     private let branch: String
 
-    /// Parses a value of `XA RECOVER FORMAT='SQL'`, whose parts are either all hexadecimal or all plain text without quotes and backslashes.
+    /// Parses a value of `XA RECOVER FORMAT='SQL'`, whose parts are either all hexadecimal or all plain text without
+    /// quotes and backslashes.
     package init(sql: String) {
         let pieces: [Substring] = sql.split(separator: "'", omittingEmptySubsequences: false)
         let parts: [String] = [1, 3].map { index in

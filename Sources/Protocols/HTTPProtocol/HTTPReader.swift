@@ -9,7 +9,8 @@ package struct HTTPParseError: Error, Equatable {
     }
 }
 
-/// Parses a connection's bytes into requests, and rejects anything that a proxy in front could parse differently. Source: RFC 9112.
+/// Parses a connection's bytes into requests, and rejects anything that a proxy in front could parse differently.
+/// Source: RFC 9112.
 package struct HTTPReader {
     package static let headBytesMax = 16 << 10
     package static let bodyBytesMax = 4 << 10
@@ -49,7 +50,9 @@ package struct HTTPReader {
             guard room[..<end].withoutTrailingCR.last == .lineFeed else { continue }
             unreadInput = unreadInput[(end + 1)...]
             searchedBytes = 0
-            return room[..<end].withoutTrailingCR.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutTrailingCR)
+            return room[..<end].withoutTrailingCR.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(
+                \.withoutTrailingCR
+            )
         }
         searchedBytes = room.count
         guard searchedBytes < Self.headBytesMax else {
@@ -58,25 +61,36 @@ package struct HTTPReader {
         return nil
     }
 
-    private static let notHTTPError = HTTPParseError(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
+    private static let notHTTPError = HTTPParseError(
+        .badRequest,
+        "this port speaks HTTP, but the data is not an HTTP request"
+    )
 
     private static func parseRequestHead(_ lines: [ArraySlice<UInt8>]) throws(HTTPParseError) -> HTTPRequest {
         let words = lines[0].split(separator: 0x20, omittingEmptySubsequences: false)
-        guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8), lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
+        guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8),
+            lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
         else { throw notHTTPError }
         let isOld = words[2].text == "HTTP/1.0"
-        guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPParseError(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
+        guard isOld || words[2].text == "HTTP/1.1" else {
+            throw HTTPParseError(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1")
+        }
         let headers = try parseHeaders(lines.dropFirst())
         let (path, query) = try parseTarget(words[1])
         let closes = isOld || headers["connection"]?.lowercased().contains("close") ?? false
         return HTTPRequest(method: words[0].text, path: path, query: query, headers: headers, isKeepAlive: !closes)
     }
 
-    private static func parseHeaders(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPParseError) -> [String: String] {
-        guard lines.count <= headersMax else { throw HTTPParseError(.headTooLarge, "the request has more than \(headersMax) header lines") }
+    private static func parseHeaders(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPParseError) -> [String: String]
+    {
+        guard lines.count <= headersMax else {
+            throw HTTPParseError(.headTooLarge, "the request has more than \(headersMax) header lines")
+        }
         var headers: [String: String] = [:]
         for line in lines {
-            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), line[..<colon].isToken, line.allSatisfy({ $0 >= 0x20 || $0 == 0x09 }) else {
+            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), line[..<colon].isToken,
+                line.allSatisfy({ $0 >= 0x20 || $0 == 0x09 })
+            else {
                 throw HTTPParseError(.badRequest, "a header line is not of the form `name: value`")
             }
             var value = line[(colon + 1)...].drop { $0 <= 0x20 }
@@ -89,7 +103,10 @@ package struct HTTPReader {
 
     private static func parseContentLength(_ headers: [String: String]) throws(HTTPParseError) -> Int {
         guard headers["transfer-encoding"] == nil else {
-            throw HTTPParseError(.lengthRequired, "Transfer-Encoding is not supported; send the body with Content-Length")
+            throw HTTPParseError(
+                .lengthRequired,
+                "Transfer-Encoding is not supported; send the body with Content-Length"
+            )
         }
         guard let text = headers["content-length"] else { return 0 }
         guard !text.isEmpty, text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
@@ -101,7 +118,9 @@ package struct HTTPReader {
         return count
     }
 
-    private static func parseTarget(_ whole: ArraySlice<UInt8>) throws(HTTPParseError) -> (path: String, query: [String: String]) {
+    private static func parseTarget(_ whole: ArraySlice<UInt8>) throws(HTTPParseError) -> (
+        path: String, query: [String: String]
+    ) {
         let scheme = ["http://", "https://"].first { whole.starts(with: $0.utf8) }
         let target = scheme.map { whole.dropFirst($0.utf8.count).drop { !"/?".utf8.contains($0) } } ?? whole
         let path = target.prefix { $0 != UInt8(ascii: "?") }
@@ -138,5 +157,7 @@ extension UInt8 {
 extension ArraySlice<UInt8> {
     fileprivate var text: String { String(decoding: self, as: UTF8.self) }
     fileprivate var withoutTrailingCR: Self { last == .carriageReturn ? dropLast() : self }
-    fileprivate var isToken: Bool { !isEmpty && allSatisfy { (0x21...0x7e).contains($0) && !#""(),/:;<=>?@[\]{}"#.utf8.contains($0) } }
+    fileprivate var isToken: Bool {
+        !isEmpty && allSatisfy { (0x21...0x7e).contains($0) && !#""(),/:;<=>?@[\]{}"#.utf8.contains($0) }
+    }
 }

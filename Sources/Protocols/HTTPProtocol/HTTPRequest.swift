@@ -12,8 +12,9 @@ package struct HTTPRequest: Equatable, Sendable {
 
     /// The Basic authentication credentials, or nil if they are missing or malformed. Source: RFC 7617.
     package var credentials: (user: [UInt8], password: [UInt8])? {
-        guard let words = headers["authorization"]?.split(separator: " "), words.count == 2, words[0].lowercased() == "basic",
-            let bytes = Self.decoded(base64: words[1].utf8), let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
+        guard let words = headers["authorization"]?.split(separator: " "), words.count == 2,
+            words[0].lowercased() == "basic", let bytes = Self.decoded(base64: words[1].utf8),
+            let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
         else { return nil }
         return (Array(bytes[..<colon]), Array(bytes[(colon + 1)...]))
     }

@@ -34,7 +34,8 @@ package struct HTTPResponse: Sendable {
         return response
     }
 
-    /// Serializes the response. A response to HEAD has the body's length but no body, and a response to OPTIONS has an empty body.
+    /// Serializes the response. A response to HEAD has the body's length but no body, and a response to OPTIONS has an
+    /// empty body.
     package func encode(answering method: String, isLast: Bool, into out: inout [UInt8]) {
         let body = method == "OPTIONS" ? [] : body
         var lines = ["HTTP/1.1 \(status.rawValue)"] + headers

@@ -10,7 +10,9 @@ extension JSON {
     /// Appends the escaped contents of a string, without the quotes.
     package static func append(within bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         var special: UInt8 = 0
-        for byte in bytes { special |= byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") || byte >= 0x80 ? 1 : 0 }
+        for byte in bytes {
+            special |= byte < 0x20 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") || byte >= 0x80 ? 1 : 0
+        }
         if special == 0 { out.append(contentsOf: bytes) } else { appendEscaped(bytes, to: &out) }
     }
 
@@ -61,7 +63,8 @@ extension JSON {
         }
     }
 
-    /// Returns the length of the multi-byte sequence at `offset`, or 0 if it is invalid UTF-8. Source: Unicode 16, table 3-7.
+    /// Returns the length of the multi-byte sequence at `offset`, or 0 if it is invalid UTF-8. Source: Unicode 16,
+    /// table 3-7.
     private static func utf8Length(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
         let second: ClosedRange<UInt8>
         let length: Int
@@ -93,7 +96,8 @@ extension JSON {
         return bytes[(offset + 2)..<(offset + length)].allSatisfy { 0x80...0xBF ~= $0 } ? length : 0
     }
 
-    /// Appends a number with all its digits except leading zeros, which JSON forbids. Anything that is not a number is appended as a string.
+    /// Appends a number with all its digits except leading zeros, which JSON forbids. Anything that is not a number is
+    /// appended as a string.
     package static func append(number bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         guard let start = firstSignificantDigit(ofNumber: bytes) else { return append(string: bytes, to: &out) }
         if bytes[0] == 0x2D { out.append(0x2D) }

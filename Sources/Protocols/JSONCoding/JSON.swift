@@ -1,6 +1,7 @@
 import FoundationEssentials
 
-/// A JSON value for output, and the entry to all other uses of JSON. Object members keep their order, and nil is encoded as null.
+/// A JSON value for output, and the entry to all other uses of JSON. Object members keep their order, and nil is
+/// encoded as null.
 package enum JSON: Sendable {
     case text(String?)
     case number(Int?)
@@ -75,7 +76,8 @@ extension JSON {
         return found
     }
 
-    /// Encodes a control message or a file's contents, on one line. The one unlabelled value of an enum's case gets the name `body`.
+    /// Encodes a control message or a file's contents, on one line. The one unlabelled value of an enum's case gets the
+    /// name `body`.
     package static func encode(_ value: some Encodable) -> [UInt8] {
         let encoder: JSONEncoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -87,7 +89,9 @@ extension JSON {
     package static func line(_ value: some Encodable) -> String { String(decoding: encode(value), as: UTF8.self) }
 
     /// Returns nil if the input is malformed, or lacks a field that is not optional. Unknown fields are ignored.
-    package static func decode<Value: Decodable>(_ bytes: some Collection<UInt8>, as type: Value.Type = Value.self) -> Value? {
+    package static func decode<Value: Decodable>(_ bytes: some Collection<UInt8>, as type: Value.Type = Value.self)
+        -> Value?
+    {
         let decoder: JSONDecoder = JSONDecoder()
         decoder.keyDecodingStrategy = .custom { Key(renaming: "body", to: "_0", $0) }
         return try? decoder.decode(type, from: Data(bytes))

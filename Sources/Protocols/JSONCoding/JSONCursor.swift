@@ -20,7 +20,9 @@ struct JSONCursor {
 
     func makeProblem(_ message: String) -> JSONProblem { JSONProblem(location: location, message: message) }
 
-    mutating func recordProblem(_ message: String, at place: TextLocation) { problems.append(JSONProblem(location: place, message: message)) }
+    mutating func recordProblem(_ message: String, at place: TextLocation) {
+        problems.append(JSONProblem(location: place, message: message))
+    }
 
     func starts(with prefix: [UInt8]) -> Bool { bytes[index...].starts(with: prefix) }
 
@@ -62,7 +64,9 @@ struct JSONCursor {
         let start = location
         if starts(with: Array("/*".utf8)) {
             while !starts(with: Array("*/".utf8)) {
-                guard currentByte != nil else { throw JSONProblem(location: start, message: "a comment without an end; JSON has no comments") }
+                guard currentByte != nil else {
+                    throw JSONProblem(location: start, message: "a comment without an end; JSON has no comments")
+                }
                 advance()
             }
             advance()
@@ -89,7 +93,9 @@ struct JSONCursor {
         let start = index
         let end = bytes[index...].firstIndex { Self.isWhitespace($0) || Self.isPunctuation($0) } ?? bytes.count
         let text = String(decoding: bytes[start..<end], as: UTF8.self)
-        guard Self.isNumber(bytes[start..<end]) else { throw makeProblem("\(quoted(text)) is no JSON number (text stands in double quotes)") }
+        guard Self.isNumber(bytes[start..<end]) else {
+            throw makeProblem("\(quoted(text)) is no JSON number (text stands in double quotes)")
+        }
         advance(by: end - start)
         return text
     }
@@ -107,8 +113,12 @@ struct JSONCursor {
             case UInt8(ascii: "\\"):
                 out.append(contentsOf: String(try scanEscape()).utf8)
             case 0..<0x20:
-                let what = byte == UInt8(ascii: "\n") ? "a string must end on its line" : "a control character in a string"
-                throw JSONProblem(location: byte == UInt8(ascii: "\n") ? start : location, message: "\(what): write line breaks as \\n, tabs as \\t")
+                let what =
+                    byte == UInt8(ascii: "\n") ? "a string must end on its line" : "a control character in a string"
+                throw JSONProblem(
+                    location: byte == UInt8(ascii: "\n") ? start : location,
+                    message: "\(what): write line breaks as \\n, tabs as \\t"
+                )
             default:
                 out.append(byte)
                 advance()
@@ -135,7 +145,10 @@ struct JSONCursor {
             if let scalar = scanUnicodeEscape() { return scalar }
             throw JSONProblem(location: start, message: "\\u takes four hexadecimal digits that name a character")
         default:
-            throw JSONProblem(location: start, message: "unknown escape in a string: a backslash itself is written \\\\")
+            throw JSONProblem(
+                location: start,
+                message: "unknown escape in a string: a backslash itself is written \\\\"
+            )
         }
     }
 
@@ -149,13 +162,16 @@ struct JSONCursor {
 
     private mutating func scanHexCodeUnit() -> UInt16? {
         let digits = bytes[index...].prefix(4)
-        guard digits.count == 4, digits.allSatisfy({ Unicode.Scalar($0).properties.isASCIIHexDigit }) else { return nil }
+        guard digits.count == 4, digits.allSatisfy({ Unicode.Scalar($0).properties.isASCIIHexDigit }) else {
+            return nil
+        }
         advance(by: 4)
         return UInt16(String(decoding: digits, as: UTF8.self), radix: 16)
     }
 
     private static func isWhitespace(_ byte: UInt8) -> Bool {
-        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n")
+        byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == UInt8(ascii: "\r")
+            || byte == UInt8(ascii: "\n")
     }
 
     private static func isPunctuation(_ byte: UInt8) -> Bool { ",:{}[]\"#/".utf8.contains(byte) }

@@ -12,7 +12,8 @@ package struct BinlogDump: Sendable {
     package enum Action: Equatable, Sendable {
         /// Write these complete packets.
         case send([UInt8])
-        /// The payload holds an event in this range. If `wantsAck` is set, a commit is waiting for an `ack` of the event's end position.
+        /// The payload holds an event in this range. If `wantsAck` is set, a commit is waiting for an `ack` of the
+        /// event's end position.
         case event(Range<Int>, wantsAck: Bool)
         /// The server refused or aborted the dump. The error determines whether to retry.
         case failed(ERRPacket)
@@ -34,7 +35,8 @@ package struct BinlogDump: Sendable {
     private var state = State.idle
 
     /// - Parameters:
-    ///   - serverID: the reader's ID. If another replica of the server has the same ID, the server ends that replica's dump.
+    ///   - serverID: the reader's ID. If another replica of the server has the same ID, the server ends that replica's
+    ///     dump.
     ///   - semiSync: the value that was passed to `setupStatements`.
     package init(serverID: UInt32, semiSync: Bool) {
         self.serverID = serverID
@@ -78,7 +80,8 @@ package struct BinlogDump: Sendable {
         }
     }
 
-    /// Returns the semi-sync acknowledgement of everything up to `position` in `file`, which releases the waiting commits.
+    /// Returns the semi-sync acknowledgement of everything up to `position` in `file`, which releases the waiting
+    /// commits.
     package static func ack(file: some Sequence<UInt8>, position: UInt64) -> [UInt8] {
         var payload: [UInt8] = [semiSyncMagic]
         payload.append(littleEndian: position)

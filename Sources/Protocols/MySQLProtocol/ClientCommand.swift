@@ -45,7 +45,9 @@ package enum ClientCommand: Equatable, Sendable {
     package static func runsStatement(code: UInt8) -> Bool { code == 0x03 || code == 0x17 }
 
     /// Reads a COM_STMT_EXECUTE without copying it. Returns nil for any other payload.
-    package static func execution(in payload: UnsafeRawBufferPointer) -> (statementID: UInt32, rest: UnsafeRawBufferPointer)? {
+    package static func execution(in payload: UnsafeRawBufferPointer) -> (
+        statementID: UInt32, rest: UnsafeRawBufferPointer
+    )? {
         var reader: PayloadReader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0x17, let id = try? reader.integer(UInt32.self) else { return nil }
         return (id, reader.unreadBytes)
@@ -64,13 +66,19 @@ package enum ClientCommand: Equatable, Sendable {
         }
     }
 
-    private static func read(_ code: UInt8, _ body: PayloadReader, _ capabilities: Capabilities) throws(TruncatedPayloadError) -> ClientCommand? {
+    private static func read(_ code: UInt8, _ body: PayloadReader, _ capabilities: Capabilities)
+        throws(TruncatedPayloadError) -> ClientCommand?
+    {
         var reader = body
         switch code {
         case 0x01: return .quit
         case 0x02: return .enterDatabase([UInt8](reader.unreadBytes))
         case 0x03: return .query([UInt8](reader.unreadBytes))
-        case 0x04: return .listFields(table: [UInt8](try reader.nulTerminated()), pattern: [UInt8](reader.unreadBytes.prefix { $0 != 0 }))
+        case 0x04:
+            return .listFields(
+                table: [UInt8](try reader.nulTerminated()),
+                pattern: [UInt8](reader.unreadBytes.prefix { $0 != 0 })
+            )
         case 0x07: return .refresh(try reader.integer(UInt8.self))
         case 0x09: return .statistics
         case 0x0a: return .listProcesses
@@ -81,7 +89,12 @@ package enum ClientCommand: Equatable, Sendable {
         case 0x15: return .registerReplica([code] + reader.unreadBytes, serverID: try reader.integer(UInt32.self))
         case 0x16: return .prepare([UInt8](reader.unreadBytes))
         case 0x17: return .execute(try reader.integer(UInt32.self), [UInt8](reader.unreadBytes))
-        case 0x18: return .sendLongData(try reader.integer(UInt32.self), parameter: try reader.integer(UInt16.self), [UInt8](reader.unreadBytes))
+        case 0x18:
+            return .sendLongData(
+                try reader.integer(UInt32.self),
+                parameter: try reader.integer(UInt16.self),
+                [UInt8](reader.unreadBytes)
+            )
         case 0x19: return .closeStatement(try reader.integer(UInt32.self))
         case 0x1a: return .resetStatement(try reader.integer(UInt32.self))
         case 0x1b:
@@ -101,13 +114,17 @@ package enum ClientCommand: Equatable, Sendable {
 extension ClientCommand.ChangeUser {
     fileprivate init(_ reader: inout PayloadReader, _ capabilities: Capabilities) throws(TruncatedPayloadError) {
         user = [UInt8](try reader.nulTerminated())
-        authResponse = [UInt8](capabilities.contains(.secureConnection) ? try reader.shortString() : try reader.nulTerminated())
+        authResponse = [UInt8](
+            capabilities.contains(.secureConnection) ? try reader.shortString() : try reader.nulTerminated()
+        )
         let name = [UInt8](try reader.nulTerminated())
         database = name.isEmpty ? nil : name
         guard !reader.unreadBytes.isEmpty else { return }
         collation = try reader.integer(UInt16.self)
         guard capabilities.contains(.pluginAuth), !reader.unreadBytes.isEmpty else { return }
         plugin = [UInt8](try reader.nulTerminated())
-        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
+        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty {
+            attributes = [UInt8](try reader.lengthEncodedString())
+        }
     }
 }

@@ -1,16 +1,18 @@
 package import ClusterModel
 
-/// Removes changes to the `ddbnode` database from a dump, because external replicas lack its tables. The enclosing transactions remain, so
-/// the GTID sequence has no gaps.
+/// Removes changes to the `ddbnode` database from a dump, because external replicas lack its tables. The enclosing
+/// transactions remain, so the GTID sequence has no gaps.
 ///
 /// Source: https://mariadb.com/kb/en/2-binlog-event-header/
 package struct DumpFilter: Sendable {
     package enum Verdict: Equatable, Sendable {
         case send
-        /// Buffer this event until the next event's verdict. That verdict is `send` or `drop`, and applies to both events.
+        /// Buffer this event until the next event's verdict. That verdict is `send` or `drop`, and applies to both
+        /// events.
         case hold
         case drop
-        /// The event is a statement about the internal database. Send `DumpFilter.neutralized` in its place, because it may end its group.
+        /// The event is a statement about the internal database. Send `DumpFilter.neutralized` in its place, because it
+        /// may end its group.
         case neutralize
     }
 
@@ -27,7 +29,8 @@ package struct DumpFilter: Sendable {
     private static let internalDatabase = Array("ddbnode".utf8)
 
     /// The nodes log only these statements about their own tables.
-    private static let internalStatements: [[UInt8]] = ["CREATE TABLE IF NOT EXISTS ddbnode.", "REPLACE INTO ddbnode."].map { Array($0.utf8) }
+    private static let internalStatements: [[UInt8]] = ["CREATE TABLE IF NOT EXISTS ddbnode.", "REPLACE INTO ddbnode."]
+        .map { Array($0.utf8) }
 
     private var internalTableIDs: Set<UInt64> = []
 
@@ -50,13 +53,16 @@ package struct DumpFilter: Sendable {
             }
             internalTableIDs.insert(table)
             return .drop
-        case let kind where EventTypeCode.rows.contains(kind): return internalTableIDs.contains(Self.tableID(payload)) ? .drop : .send
+        case let kind where EventTypeCode.rows.contains(kind):
+            return internalTableIDs.contains(Self.tableID(payload)) ? .drop : .send
         default: return .send
         }
     }
 
     /// Returns a query event of the same length whose statement does nothing. `checksum` computes a CRC32.
-    package static func neutralized(_ payload: UnsafeRawBufferPointer, checksum: (UnsafeRawBufferPointer) -> UInt32) -> [UInt8] {
+    package static func neutralized(_ payload: UnsafeRawBufferPointer, checksum: (UnsafeRawBufferPointer) -> UInt32)
+        -> [UInt8]
+    {
         guard let offset = statementOffset(payload) else { return Array(payload) }
         var event = Array(payload[..<offset]) + "DO 0".utf8
         event += repeatElement(UInt8(ascii: " "), count: max(0, payload.count - 4 - event.count))
@@ -79,10 +85,16 @@ package struct DumpFilter: Sendable {
 
     /// Returns the GTID if the event starts a transaction, and nil otherwise.
     package static func startingGTID(in payload: UnsafeRawBufferPointer) -> GTID? {
-        guard payload.count > eventBodyOffset + 12, payload[0] == 0, payload[5] == EventTypeCode.gtid else { return nil }
+        guard payload.count > eventBodyOffset + 12, payload[0] == 0, payload[5] == EventTypeCode.gtid else {
+            return nil
+        }
         func number<Value: FixedWidthInteger & BitwiseCopyable>(at offset: Int) -> Value {
             Value(littleEndian: payload.loadUnaligned(fromByteOffset: offset, as: Value.self))
         }
-        return GTID(domain: number(at: eventBodyOffset + 8), server: number(at: 6), sequence: number(at: eventBodyOffset))
+        return GTID(
+            domain: number(at: eventBodyOffset + 8),
+            server: number(at: 6),
+            sequence: number(at: eventBodyOffset)
+        )
     }
 }

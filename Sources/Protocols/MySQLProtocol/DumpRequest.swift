@@ -30,12 +30,16 @@ package struct DumpRequest: Sendable, Equatable {
 
     /// Throws the error to send to the replica if the request cannot be served.
     init(flags: UInt16, replicaServerID: UInt32, nextSequence: UInt8, variables: [String: String?]) throws(ERRPacket) {
-        func number<Value: FixedWidthInteger>(_ name: String, _ type: Value.Type) -> Value { (variables[name] ?? nil).flatMap { Value($0) } ?? 0 }
+        func number<Value: FixedWidthInteger>(_ name: String, _ type: Value.Type) -> Value {
+            (variables[name] ?? nil).flatMap { Value($0) } ?? 0
+        }
         guard number("mariadb_slave_capability", Int.self) >= Self.gtidCapabilityLevel else {
             throw .fatalDumpError("the replica does not understand GTIDs: use MariaDB 10.0 or later")
         }
         guard (variables["master_binlog_checksum"] ?? nil)?.uppercased() == "CRC32" else {
-            throw .fatalDumpError("the replica does not understand event checksums: it must set @master_binlog_checksum")
+            throw .fatalDumpError(
+                "the replica does not understand event checksums: it must set @master_binlog_checksum"
+            )
         }
         guard let connectState = variables["slave_connect_state"] ?? nil else {
             throw .fatalDumpError("the start position must be a GTID: use CHANGE MASTER TO master_use_gtid=slave_pos")
@@ -59,5 +63,7 @@ package struct DumpRequest: Sendable, Equatable {
 
 extension ERRPacket: Error {
     /// Returns the error that makes a replica stop without retrying.
-    package static func fatalDumpError(_ message: String) -> ERRPacket { ERRPacket(code: 1236, state: "HY000", message: message) }
+    package static func fatalDumpError(_ message: String) -> ERRPacket {
+        ERRPacket(code: 1236, state: "HY000", message: message)
+    }
 }

@@ -17,10 +17,17 @@ package struct Greeting: Sendable {
 
     /// - Parameter salt: 20 random bytes, none of them zero.
     package init(
-        serverVersion: String, connectionID: UInt32, salt: [UInt8], capabilities: Capabilities, collation: UInt8 = 45,
+        serverVersion: String,
+        connectionID: UInt32,
+        salt: [UInt8],
+        capabilities: Capabilities,
+        collation: UInt8 = 45,
         status: ServerStatus = .autocommit
     ) {
-        precondition(salt.count == Self.saltBytes && !salt.contains(0), "a salt is \(Self.saltBytes) bytes, none of them zero")
+        precondition(
+            salt.count == Self.saltBytes && !salt.contains(0),
+            "a salt is \(Self.saltBytes) bytes, none of them zero"
+        )
         self.serverVersion = serverVersion
         self.connectionID = connectionID
         self.salt = salt
@@ -40,7 +47,10 @@ package struct Greeting: Sendable {
         bytes.append(littleEndian: UInt16(truncatingIfNeeded: capabilities.rawValue >> 16))
         bytes.append(UInt8(Self.saltBytes + 1))
         bytes.append(contentsOf: repeatElement(0, count: 6))
-        bytes.append(littleEndian: capabilities.contains(.longPassword) ? 0 : UInt32(truncatingIfNeeded: capabilities.rawValue >> 32))
+        bytes.append(
+            littleEndian: capabilities.contains(.longPassword)
+                ? 0 : UInt32(truncatingIfNeeded: capabilities.rawValue >> 32)
+        )
         bytes.append(nulTerminated: salt[8...])
         bytes.append(nulTerminated: Self.authPluginName.utf8)
         return bytes
@@ -124,7 +134,9 @@ package struct HandshakeResponse: Sendable, Equatable {
             database = name.isEmpty ? nil : name
         }
         plugin = capabilities.contains(.pluginAuth) ? [UInt8](try reader.nulTerminated()) : nil
-        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
+        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty {
+            attributes = [UInt8](try reader.lengthEncodedString())
+        }
     }
 
     /// The SSLRequest payload, which is sent in plaintext before the full response is sent over TLS.

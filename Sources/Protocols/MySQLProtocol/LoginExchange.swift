@@ -43,13 +43,15 @@ package struct LoginExchange: Sendable {
     /// A plugin name that no server knows. It forces a switch to the account's own plugin, with a salt from the server.
     package static let unknownPlugin = "ddbnode_asks_first"
 
-    /// The fields of a COM_CHANGE_USER without a database, in `utf8mb4_general_ci`. The server answers with a challenge.
+    /// The fields of a COM_CHANGE_USER without a database, in `utf8mb4_general_ci`. The server answers with a
+    /// challenge.
     package static func changeUserPayload(user: String) -> [UInt8] {
         let noResponse: [UInt8] = [0]
         let noDatabase: [UInt8] = [0]
         let collation: [UInt8] = [45, 0]
         let noAttributes: [UInt8] = [0]
-        return [Array(user.utf8), [0], noResponse, noDatabase, collation, Array(unknownPlugin.utf8), [0], noAttributes].flatMap(\.self)
+        return [Array(user.utf8), [0], noResponse, noDatabase, collation, Array(unknownPlugin.utf8), [0], noAttributes]
+            .flatMap(\.self)
     }
 
     private let response: HandshakeResponse
@@ -64,7 +66,8 @@ package struct LoginExchange: Sendable {
         switch payload.first {
         case 0xff?: return ERRPacket(payload: payload).map { .refused($0) } ?? .unintelligible
         case _? where greeting == nil: return receivedGreeting(payload)
-        case 0x00?: return OKPacket(payload: payload).map { .accepted(ServerStatus(rawValue: $0.status)) } ?? .unintelligible
+        case 0x00?:
+            return OKPacket(payload: payload).map { .accepted(ServerStatus(rawValue: $0.status)) } ?? .unintelligible
         case _?: return .authChallenge([UInt8](payload))
         case nil: return .unintelligible
         }
@@ -75,11 +78,15 @@ package struct LoginExchange: Sendable {
         self.greeting = greeting
         var response = response
         response.capabilities.formIntersection(greeting.capabilities)
-        guard response.capabilities.contains(.tls) else { return .send(PacketWriter.framed(response.payload, sequence: sequence)) }
+        guard response.capabilities.contains(.tls) else {
+            return .send(PacketWriter.framed(response.payload, sequence: sequence))
+        }
         let wish = PacketWriter.framed(response.sslRequestPayload, sequence: sequence)
         sequence &+= 1
         return .upgradeToTLS(wish, PacketWriter.framed(response.payload, sequence: sequence))
     }
 
-    package mutating func frameAuthResponse(_ payload: [UInt8]) -> [UInt8] { PacketWriter.framed(payload, sequence: sequence) }
+    package mutating func frameAuthResponse(_ payload: [UInt8]) -> [UInt8] {
+        PacketWriter.framed(payload, sequence: sequence)
+    }
 }

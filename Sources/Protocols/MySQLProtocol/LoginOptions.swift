@@ -23,10 +23,12 @@ package struct LoginOptions: Hashable, Sendable {
         !countsFoundRows && !allowsLocalInfile && collation == nil && sqlMode == nil && !ignoresSpace && !isInteractive
     }
 
-    /// While `wait_timeout` or `interactive_timeout` has this default of MariaDB, only `limits.idleMs` ends an idle session.
+    /// While `wait_timeout` or `interactive_timeout` has this default of MariaDB, only `limits.idleMs` ends an idle
+    /// session.
     package static let defaultWaitTimeoutS: Int = 28_800
 
-    /// Returns the assignment that gives a session the timeout of this global variable, or the longest if that has its default.
+    /// Returns the assignment that gives a session the timeout of this global variable, or the longest if that has its
+    /// default.
     package static func waitTimeoutSQL(from variable: String) -> String {
         "wait_timeout=IF(@@GLOBAL.\(variable)=\(defaultWaitTimeoutS), 31536000, @@GLOBAL.\(variable))"
     }
@@ -38,7 +40,8 @@ package struct LoginOptions: Hashable, Sendable {
     package var setupStatements: [String] {
         let names = collation.map { "SET NAMES \(charset ?? "") COLLATE \($0)" }
         return [
-            names, sqlMode.map { "SET SESSION sql_mode='\($0)'" }, ignoresSpace ? "SET SESSION sql_mode=CONCAT(@@sql_mode,',IGNORE_SPACE')" : nil,
+            names, sqlMode.map { "SET SESSION sql_mode='\($0)'" },
+            ignoresSpace ? "SET SESSION sql_mode=CONCAT(@@sql_mode,',IGNORE_SPACE')" : nil,
             isInteractive ? "SET SESSION " + Self.waitTimeoutSQL(from: "interactive_timeout") : nil,
         ].compactMap { $0 }
     }

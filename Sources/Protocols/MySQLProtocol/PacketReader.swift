@@ -25,8 +25,8 @@ package enum Packet {
 
     /// Returns the first packet's payload, if it is complete, not empty, and does not continue in another packet.
     package static func leadingPayload(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard bytes.count > headerBytes, case let length = length(in: bytes, at: 0), length > 0, length < payloadBytesMax,
-            length <= bytes.count - headerBytes
+        guard bytes.count > headerBytes, case let length = length(in: bytes, at: 0), length > 0,
+            length < payloadBytesMax, length <= bytes.count - headerBytes
         else { return nil }
         return UnsafeRawBufferPointer(rebasing: bytes[headerBytes..<headerBytes + length])
     }
@@ -84,7 +84,9 @@ package struct PacketReader: Sendable {
 
     /// Whether the next byte from the connection begins a payload.
     /// The getter is mutating, because the compiler would otherwise copy the reader to call it.
-    package var isEmpty: Bool { mutating get { readOffset == buffer.count && !isReassembling && chunkedPayload == nil && discarded == nil } }
+    package var isEmpty: Bool {
+        mutating get { readOffset == buffer.count && !isReassembling && chunkedPayload == nil && discarded == nil }
+    }
 
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {
@@ -105,7 +107,8 @@ package struct PacketReader: Sendable {
     /// The first byte of the next payload, if it has arrived.
     package var nextFirstByte: UInt8? {
         if isReassembling { return multiPacketPayload.first }
-        return discarded == nil && buffer.count - readOffset > Packet.headerBytes ? buffer[readOffset + Packet.headerBytes] : nil
+        return discarded == nil && buffer.count - readOffset > Packet.headerBytes
+            ? buffer[readOffset + Packet.headerBytes] : nil
     }
 
     /// Drops the next payload, including the part that has yet to arrive. Call this only if `nextFirstByte` is not nil.
@@ -129,14 +132,20 @@ package struct PacketReader: Sendable {
         }
     }
 
-    /// Calls `body` with the next payload and the sequence number of its last packet. Returns nil if the payload is incomplete.
+    /// Calls `body` with the next payload and the sequence number of its last packet. Returns nil if the payload is
+    /// incomplete.
     ///
-    /// The bytes are valid only during the call, which must not access the reader. Throws as soon as a packet header exceeds the limit.
-    package mutating func next<Value>(_ body: (_ payload: UnsafeRawBufferPointer, _ sequence: UInt8) -> Value) throws(PacketError) -> Value? {
+    /// The bytes are valid only during the call, which must not access the reader. Throws as soon as a packet header
+    /// exceeds the limit.
+    package mutating func next<Value>(_ body: (_ payload: UnsafeRawBufferPointer, _ sequence: UInt8) -> Value)
+        throws(PacketError) -> Value?
+    {
         while let header = try nextHeader() {
             guard header.bytes == Packet.payloadBytesMax || isReassembling else {
                 defer { readOffset = header.end }
-                return buffer.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[header.payload]), header.sequence) }
+                return buffer.withUnsafeBytes {
+                    body(UnsafeRawBufferPointer(rebasing: $0[header.payload]), header.sequence)
+                }
             }
             multiPacketPayload.append(contentsOf: buffer[header.payload])
             readOffset = header.end
@@ -150,8 +159,11 @@ package struct PacketReader: Sendable {
         return nil
     }
 
-    /// Like `next`, but delivers a payload larger than `wholeBytesMax` in chunks as it arrives. The first chunk has at least that size.
-    package mutating func nextChunk<Value>(wholeBytesMax: Int, _ body: (PayloadChunk) -> Value) throws(PacketError) -> Value? {
+    /// Like `next`, but delivers a payload larger than `wholeBytesMax` in chunks as it arrives. The first chunk has at
+    /// least that size.
+    package mutating func nextChunk<Value>(wholeBytesMax: Int, _ body: (PayloadChunk) -> Value) throws(PacketError)
+        -> Value?
+    {
         if var payload = chunkedPayload {
             if payload.left == 0 {
                 guard let (count, _) = try peekLengthAndSequence(after: payload.bytes) else { return nil }
@@ -163,7 +175,9 @@ package struct PacketReader: Sendable {
         }
         guard let (count, _) = try peekLengthAndSequence(after: 0) else { return nil }
         guard count > wholeBytesMax else {
-            return try next { payload, _ in body(PayloadChunk(bytes: payload, packetBytes: payload.count, isFirst: true, isLast: true)) }
+            return try next { payload, _ in
+                body(PayloadChunk(bytes: payload, packetBytes: payload.count, isFirst: true, isLast: true))
+            }
         }
         guard buffer.count - readOffset - Packet.headerBytes >= wholeBytesMax else { return nil }
         readOffset += Packet.headerBytes
@@ -174,7 +188,9 @@ package struct PacketReader: Sendable {
     package mutating func deliverRows(_ format: RowPackets.Format, _ body: (RowPackets) -> Void) -> Bool {
         guard chunkedPayload == nil, !isReassembling else { return false }
         let count: Int = buffer.withUnsafeBytes { [readOffset] in
-            guard let rows = RowPackets(leading: UnsafeRawBufferPointer(rebasing: $0[readOffset...]), format) else { return 0 }
+            guard let rows = RowPackets(leading: UnsafeRawBufferPointer(rebasing: $0[readOffset...]), format) else {
+                return 0
+            }
             body(rows)
             return rows.bytes.count
         }
@@ -187,14 +203,18 @@ package struct PacketReader: Sendable {
         try next { payload, _ in body(payload) } != nil
     }
 
-    /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
-    /// ready.
-    package mutating func deliverNextChunk(wholeBytesMax: Int, _ body: (PayloadChunk) -> Void) throws(PacketError) -> Bool {
+    /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns
+    /// false if no chunk is ready.
+    package mutating func deliverNextChunk(wholeBytesMax: Int, _ body: (PayloadChunk) -> Void) throws(PacketError)
+        -> Bool
+    {
         try nextChunk(wholeBytesMax: wholeBytesMax, body) != nil
     }
 
     /// Delivers the buffered part of the current packet.
-    private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadChunk) -> Value) -> Value? {
+    private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadChunk) -> Value)
+        -> Value?
+    {
         let piece = buffer[readOffset...].prefix(payload.left)
         guard !piece.isEmpty || payload.left == 0 else { return nil }
         let begins = payload.left == payload.packetBytes
@@ -204,15 +224,25 @@ package struct PacketReader: Sendable {
         let isLast = payload.left == 0 && !payload.continuesInNextPacket
         chunkedPayload = isLast ? nil : payload
         return piece.withUnsafeBytes {
-            body(PayloadChunk(bytes: $0, packetBytes: begins ? payload.packetBytes : nil, isFirst: isFirst, isLast: isLast))
+            body(
+                PayloadChunk(
+                    bytes: $0,
+                    packetBytes: begins ? payload.packetBytes : nil,
+                    isFirst: isFirst,
+                    isLast: isLast
+                )
+            )
         }
     }
 
-    /// Decodes the header at `readOffset`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of the same payload.
+    /// Decodes the header at `readOffset`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of
+    /// the same payload.
     private func peekLengthAndSequence(after gathered: Int) throws(PacketError) -> (bytes: Int, sequence: UInt8)? {
         guard buffer.count - readOffset >= Packet.headerBytes else { return nil }
         let bytes = Int(buffer[readOffset]) | Int(buffer[readOffset + 1]) << 8 | Int(buffer[readOffset + 2]) << 16
-        guard gathered + bytes <= payloadBytesMax else { throw .payloadTooLarge(bytes: gathered + bytes, limit: payloadBytesMax) }
+        guard gathered + bytes <= payloadBytesMax else {
+            throw .payloadTooLarge(bytes: gathered + bytes, limit: payloadBytesMax)
+        }
         return (bytes, buffer[readOffset + 3])
     }
 

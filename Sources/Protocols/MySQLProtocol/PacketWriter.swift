@@ -1,9 +1,16 @@
 /// Frames payloads as packets.
 package enum PacketWriter {
-    /// Frames `payload`, prefixed by `lead` if given, and appends it to `output`. Increments `sequence` for each packet.
+    /// Frames `payload`, prefixed by `lead` if given, and appends it to `output`. Increments `sequence` for each
+    /// packet.
     ///
-    /// A payload of 16 MiB - 1 or more is split into several packets. The last is always shorter than that, and may be empty.
-    package static func frame(lead: UInt8? = nil, _ payload: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
+    /// A payload of 16 MiB - 1 or more is split into several packets. The last is always shorter than that, and may be
+    /// empty.
+    package static func frame(
+        lead: UInt8? = nil,
+        _ payload: UnsafeRawBufferPointer,
+        sequence: inout UInt8,
+        into output: inout [UInt8]
+    ) {
         let bytes: Int = payload.count + (lead == nil ? 0 : 1)
         if bytes < Packet.payloadBytesMax {
             appendHeader(bytes: bytes, sequence: &sequence, into: &output)
@@ -27,11 +34,18 @@ package enum PacketWriter {
             sequence &-= 1
             return payload.withUnsafeBytes { frame($0, sequence: &sequence, into: &output) }
         }
-        output.withUnsafeMutableBytes { for index in 0..<3 { $0[start + index] = UInt8(truncatingIfNeeded: length >> (8 * index)) } }
+        output.withUnsafeMutableBytes {
+            for index in 0..<3 { $0[start + index] = UInt8(truncatingIfNeeded: length >> (8 * index)) }
+        }
     }
 
     /// Frames a client's command. The ID of a prepared statement precedes the payload, if it is given.
-    package static func frame(command: UInt8, statementID: UInt32?, _ payload: UnsafeRawBufferPointer, into output: inout [UInt8]) {
+    package static func frame(
+        command: UInt8,
+        statementID: UInt32?,
+        _ payload: UnsafeRawBufferPointer,
+        into output: inout [UInt8]
+    ) {
         var sequence: UInt8 = 0
         guard let statementID else { return frame(lead: command, payload, sequence: &sequence, into: &output) }
         var packets: StreamingPacketWriter = StreamingPacketWriter(payloadBytes: 5 + payload.count)
@@ -48,7 +62,11 @@ package enum PacketWriter {
     }
 
     /// Appends a binlog event in dump format, prefixed by a zero byte.
-    package static func appendBinlogEvent(_ event: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
+    package static func appendBinlogEvent(
+        _ event: UnsafeRawBufferPointer,
+        sequence: inout UInt8,
+        into output: inout [UInt8]
+    ) {
         frame(lead: 0, event, sequence: &sequence, into: &output)
     }
 

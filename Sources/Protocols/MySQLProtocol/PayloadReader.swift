@@ -11,13 +11,16 @@
 
     package init(_ payload: UnsafeRawBufferPointer) { unreadBytes = payload }
 
-    @usableFromInline package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
+    @usableFromInline package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer
+    {
         guard count >= 0, count <= unreadBytes.count else { throw TruncatedPayloadError() }
         defer { unreadBytes = UnsafeRawBufferPointer(rebasing: unreadBytes[count...]) }
         return UnsafeRawBufferPointer(rebasing: unreadBytes[..<count])
     }
 
-    @inlinable package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(TruncatedPayloadError) -> Value {
+    @inlinable package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type)
+        throws(TruncatedPayloadError) -> Value
+    {
         Value(littleEndian: try bytes(MemoryLayout<Value>.size).loadUnaligned(as: type))
     }
 

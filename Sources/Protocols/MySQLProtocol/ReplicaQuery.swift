@@ -67,7 +67,9 @@ private struct Scanner {
 
     private mutating func parseShowVariables() -> ReplicaQuery? {
         _ = skip(word: "global") || skip(word: "session")
-        guard skip(word: "variables"), skip(word: "like"), case .literal(let name?) = parseExpression() else { return nil }
+        guard skip(word: "variables"), skip(word: "like"), case .literal(let name?) = parseExpression() else {
+            return nil
+        }
         return .showVariable(name.lowercased())
     }
 

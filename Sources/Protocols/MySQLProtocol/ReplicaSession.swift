@@ -1,7 +1,8 @@
 /// The server side of a connection from a MariaDB replica, up to the start of the binlog stream.
 ///
-/// Greeted → (handshake response) → [auth switch requested → (response)] → accepting commands → (COM_BINLOG_DUMP) → dumping → closed.
-/// After `startDump` the caller writes the stream itself, but continues to pass in the replica's packets.
+/// Greeted → (handshake response) → [auth switch requested → (response)] → accepting commands → (COM_BINLOG_DUMP) →
+/// dumping → closed. After `startDump` the caller writes the stream itself, but continues to pass in the replica's
+/// packets.
 ///
 /// Supports the I/O thread of MariaDB 10.6 and later with GTIDs. The replica must not request TLS
 /// (`master_ssl=0`, and from 11.4 on `master_ssl_verify_server_cert=0`).
@@ -48,7 +49,8 @@ package struct ReplicaSession: Sendable {
     package static let payloadBytesMax = 64 << 10
     /// Setting `longPassword` tells the replica that MariaDB's extended capabilities are not supported.
     private static let capabilities: Capabilities = [
-        .longPassword, .foundRows, .longFlag, .connectWithDatabase, .protocol41, .transactions, .secureConnection, .pluginAuth,
+        .longPassword, .foundRows, .longFlag, .connectWithDatabase, .protocol41, .transactions, .secureConnection,
+        .pluginAuth,
     ]
     private static let variablesMax = 64
     private static let variableBytesMax = 16 << 10
@@ -81,9 +83,20 @@ package struct ReplicaSession: Sendable {
     ///   - serverVersion: for example `10.11.19-MariaDB-ddbnode`. The replica chooses its queries by this version.
     ///   - salt: 20 random bytes, none of them zero.
     ///   - masterServerID: the `server_id` reported to the replica. It must differ from the replica's own.
-    package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], masterServerID: UInt32, verify: @escaping PasswordVerifier) {
+    package init(
+        serverVersion: String,
+        connectionID: UInt32,
+        salt: [UInt8],
+        masterServerID: UInt32,
+        verify: @escaping PasswordVerifier
+    ) {
         // Replicas older than MariaDB 11 expect the `5.5.5-` prefix on server versions 10 and later.
-        greeting = Greeting(serverVersion: "5.5.5-\(serverVersion)", connectionID: connectionID, salt: salt, capabilities: Self.capabilities)
+        greeting = Greeting(
+            serverVersion: "5.5.5-\(serverVersion)",
+            connectionID: connectionID,
+            salt: salt,
+            capabilities: Self.capabilities
+        )
         self.verifyPassword = verify
         systemVariables = [
             "server_id": String(masterServerID),
@@ -121,7 +134,9 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    private mutating func requireSequence(_ sequence: UInt8, _ expected: UInt8, _ body: (inout Self) -> [Action]) -> [Action] {
+    private mutating func requireSequence(_ sequence: UInt8, _ expected: UInt8, _ body: (inout Self) -> [Action])
+        -> [Action]
+    {
         sequence == expected ? body(&self) : closeSession(.outOfSequence)
     }
 
@@ -137,7 +152,14 @@ package struct ReplicaSession: Sendable {
         guard let response = try? HandshakeResponse(payload: payload) else { return closeSession(.malformedPacket) }
         guard response.plugin.map({ $0.elementsEqual(Greeting.authPluginName.utf8) }) ?? true else {
             state = .authSwitchRequested(user: response.user)
-            return [.send(PacketWriter.framed(AuthSwitch(plugin: Greeting.authPluginName, data: greeting.salt + [0]).payload, sequence: 2))]
+            return [
+                .send(
+                    PacketWriter.framed(
+                        AuthSwitch(plugin: Greeting.authPluginName, data: greeting.salt + [0]).payload,
+                        sequence: 2
+                    )
+                )
+            ]
         }
         return authenticate(user: response.user, response: response.authResponse, sequence: 2)
     }
@@ -145,7 +167,11 @@ package struct ReplicaSession: Sendable {
     private mutating func authenticate(user: [UInt8], response: [UInt8], sequence: UInt8) -> [Action] {
         guard verifyPassword(user, greeting.salt, response) else {
             let name = String(decoding: user.prefix(80), as: UTF8.self)
-            let error = ERRPacket(code: 1045, state: "28000", message: "Access denied for user '\(name)': the password is wrong")
+            let error = ERRPacket(
+                code: 1045,
+                state: "28000",
+                message: "Access denied for user '\(name)': the password is wrong"
+            )
             return closeSession(.accessDenied, after: [.send(PacketWriter.framed(error.payload, sequence: sequence))])
         }
         state = .acceptingCommands
@@ -169,11 +195,13 @@ package struct ReplicaSession: Sendable {
         case Command.query: return [answer(to: String(decoding: body, as: UTF8.self), now: now)]
         case Command.registerSlave: return receivedRegisterSlave(body)
         case Command.binlogDump: return receivedBinlogDump(body)
-        default: return [Self.sendError(1047, "08S01", "Unknown command \(command): this endpoint serves replicas only")]
+        default:
+            return [Self.sendError(1047, "08S01", "Unknown command \(command): this endpoint serves replicas only")]
         }
     }
 
-    /// Validates and discards COM_REGISTER_SLAVE. Its fields serve only SHOW SLAVE HOSTS, and the dump request repeats the server ID.
+    /// Validates and discards COM_REGISTER_SLAVE. Its fields serve only SHOW SLAVE HOSTS, and the dump request repeats
+    /// the server ID.
     private mutating func receivedRegisterSlave(_ body: UnsafeRawBufferPointer) -> [Action] {
         var reader = PayloadReader(body)
         do {
@@ -189,10 +217,16 @@ package struct ReplicaSession: Sendable {
 
     private mutating func receivedBinlogDump(_ body: UnsafeRawBufferPointer) -> [Action] {
         var reader = PayloadReader(body)
-        guard (try? reader.bytes(4)) != nil, let flags = try? reader.integer(UInt16.self), let server = try? reader.integer(UInt32.self)
+        guard (try? reader.bytes(4)) != nil, let flags = try? reader.integer(UInt16.self),
+            let server = try? reader.integer(UInt32.self)
         else { return closeSession(.malformedPacket) }
         do {
-            let request = try DumpRequest(flags: flags, replicaServerID: server, nextSequence: 1, variables: userVariables)
+            let request = try DumpRequest(
+                flags: flags,
+                replicaServerID: server,
+                nextSequence: 1,
+                variables: userVariables
+            )
             state = .dumping
             return [.startDump(request)]
         } catch {
@@ -216,7 +250,9 @@ package struct ReplicaSession: Sendable {
         case .unixTimestamp:
             return Self.sendRow(["UNIX_TIMESTAMP()"], [String(now)])
         case .select(let expression, let column):
-            do { return Self.sendRow([column], [try value(of: expression)]) } catch { return Self.sendUnknownVariableError(error.name) }
+            do { return Self.sendRow([column], [try value(of: expression)]) } catch {
+                return Self.sendUnknownVariableError(error.name)
+            }
         case .showVariable(let name):
             let rows = systemVariables[name].map { [[Array(name.utf8), Array($0.utf8)]] } ?? []
             return Self.sendRows(["Variable_name", "Value"], rows)
@@ -234,8 +270,14 @@ package struct ReplicaSession: Sendable {
             do {
                 let value = try value(of: assignment.value)
                 let isNew = userVariables[assignment.name] == nil
-                guard !isNew || userVariables.count < Self.variablesMax, (value?.utf8.count ?? 0) <= Self.variableBytesMax else {
-                    return Self.sendError(1041, "HY000", "Too many or too large user variables: this endpoint serves replicas only")
+                guard !isNew || userVariables.count < Self.variablesMax,
+                    (value?.utf8.count ?? 0) <= Self.variableBytesMax
+                else {
+                    return Self.sendError(
+                        1041,
+                        "HY000",
+                        "Too many or too large user variables: this endpoint serves replicas only"
+                    )
                 }
                 userVariables[assignment.name] = .some(value)
             } catch {
@@ -261,7 +303,9 @@ package struct ReplicaSession: Sendable {
         sendError(1193, "HY000", "Unknown system variable '\(name.prefix(80))'")
     }
 
-    private static func sendRow(_ columns: [String], _ values: [String?]) -> Action { sendRows(columns, [values.map { $0.map { Array($0.utf8) } }]) }
+    private static func sendRow(_ columns: [String], _ values: [String?]) -> Action {
+        sendRows(columns, [values.map { $0.map { Array($0.utf8) } }])
+    }
 
     private static func sendRows(_ columns: [String], _ rows: [[[UInt8]?]]) -> Action {
         var sequence: UInt8 = 1

@@ -4,10 +4,12 @@ package import ClusterModel
 package struct ReplicaVariables: Sendable {
     /// The variables that control a dump. All others are left to the database.
     private static let dumpVariableNames: Set<String> = [
-        "master_heartbeat_period", "master_binlog_checksum", "mariadb_slave_capability", "slave_connect_state", "slave_gtid_strict_mode",
-        "slave_gtid_ignore_duplicates", "slave_until_gtid", "rpl_semi_sync_slave", "slave_uuid",
+        "master_heartbeat_period", "master_binlog_checksum", "mariadb_slave_capability", "slave_connect_state",
+        "slave_gtid_strict_mode", "slave_gtid_ignore_duplicates", "slave_until_gtid", "rpl_semi_sync_slave",
+        "slave_uuid",
     ]
-    /// This variable is not replayed on the database, because an external replica must neither delay a commit nor acknowledge one.
+    /// This variable is not replayed on the database, because an external replica must neither delay a commit nor
+    /// acknowledge one.
     private static let semiSyncVariableName = "rpl_semi_sync_slave"
     private static let valueBytesMax = 16 << 10
 
@@ -45,11 +47,12 @@ package struct ReplicaVariables: Sendable {
         }
     }
 
-    /// The GTID after which the dump begins. Nil if the replica asks for a file and an offset, several domains or a stop position.
+    /// The GTID after which the dump begins. Nil if the replica asks for a file and an offset, several domains or a
+    /// stop position.
     package var startPosition: Position? {
         get {
-            guard let state = values["slave_connect_state"] ?? nil, values["slave_until_gtid"] == nil, let position = Position(list: state),
-                state.isEmpty || state == position.description
+            guard let state = values["slave_connect_state"] ?? nil, values["slave_until_gtid"] == nil,
+                let position = Position(list: state), state.isEmpty || state == position.description
             else { return nil }
             return position
         }

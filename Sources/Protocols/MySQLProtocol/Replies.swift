@@ -10,18 +10,25 @@ package struct OKPacket: Sendable, Equatable {
     /// The status flag of a session in autocommit mode.
     package static let autocommitFlag: UInt16 = 0x0002
 
-    package init(affectedRows: UInt64 = 0, lastInsertID: UInt64 = 0, status: UInt16 = autocommitFlag, warnings: UInt16 = 0) {
+    package init(
+        affectedRows: UInt64 = 0,
+        lastInsertID: UInt64 = 0,
+        status: UInt16 = autocommitFlag,
+        warnings: UInt16 = 0
+    ) {
         self.affectedRows = affectedRows
         self.lastInsertID = lastInsertID
         self.status = status
         self.warnings = warnings
     }
 
-    /// Returns nil if `payload` is a different kind of packet. Ignores the info text and session state after the fixed fields.
+    /// Returns nil if `payload` is a different kind of packet. Ignores the info text and session state after the fixed
+    /// fields.
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
-        guard (try? reader.integer(UInt8.self)) == 0, let rows = try? reader.lengthEncodedInteger(), let id = try? reader.lengthEncodedInteger(),
-            let status = try? reader.integer(UInt16.self), let warnings = try? reader.integer(UInt16.self)
+        guard (try? reader.integer(UInt8.self)) == 0, let rows = try? reader.lengthEncodedInteger(),
+            let id = try? reader.lengthEncodedInteger(), let status = try? reader.integer(UInt16.self),
+            let warnings = try? reader.integer(UInt16.self)
         else { return nil }
         self.init(affectedRows: rows, lastInsertID: id, status: status, warnings: warnings)
     }
@@ -92,5 +99,7 @@ package enum EOFPacket {
     package static let payload: [UInt8] = [0xfe, 0x00, 0x00, 0x02, 0x00]
 
     /// Whether `payload` is an EOF packet. A longer payload with the same first byte is not.
-    package static func matches(_ payload: UnsafeRawBufferPointer) -> Bool { payload.first == 0xfe && payload.count < 9 }
+    package static func matches(_ payload: UnsafeRawBufferPointer) -> Bool {
+        payload.first == 0xfe && payload.count < 9
+    }
 }

@@ -1,4 +1,5 @@
-/// Consecutive rows of a result set with their packet headers, as the server has sent them. The bytes are valid only during a call.
+/// Consecutive rows of a result set with their packet headers, as the server has sent them. The bytes are valid only
+/// during a call.
 package struct RowPackets {
     package enum Format {
         case text(columnCount: Int)
@@ -19,7 +20,9 @@ package struct RowPackets {
         while end + Packet.headerBytes < limit {
             let start: Int = end + Packet.headerBytes
             let length: Int = Packet.length(in: input, at: end)
-            guard length > 0, start + length <= limit, Self.isRow(UnsafeRawBufferPointer(rebasing: input[start..<start + length]), format) else {
+            guard length > 0, start + length <= limit,
+                Self.isRow(UnsafeRawBufferPointer(rebasing: input[start..<start + length]), format)
+            else {
                 break
             }
             end = start + length

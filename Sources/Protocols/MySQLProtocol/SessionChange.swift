@@ -40,7 +40,9 @@ package struct SessionChange: Sendable, Equatable {
             var entry = PayloadReader(try reader.lengthEncodedString())
             switch kind {
             case Kind.systemVariables:
-                while !entry.unreadBytes.isEmpty { recordVariable(try entry.lengthEncodedString(), try entry.lengthEncodedString()) }
+                while !entry.unreadBytes.isEmpty {
+                    recordVariable(try entry.lengthEncodedString(), try entry.lengthEncodedString())
+                }
             case Kind.schema: schema = [UInt8](try entry.lengthEncodedString())
             case Kind.stateChange: hasStateChange = true
             case Kind.transactionState:
@@ -55,7 +57,9 @@ package struct SessionChange: Sendable, Equatable {
     package var stateInfoWithoutTransaction: [UInt8] {
         if transactionStateEntry.isEmpty { return rawStateInfo }
         if transactionStateEntry.count == rawStateInfo.count { return [] }
-        return Array(rawStateInfo[..<transactionStateEntry.lowerBound] + rawStateInfo[transactionStateEntry.upperBound...])
+        return Array(
+            rawStateInfo[..<transactionStateEntry.lowerBound] + rawStateInfo[transactionStateEntry.upperBound...]
+        )
     }
 
     /// Returns a report that a variable has this value.
@@ -69,7 +73,8 @@ package struct SessionChange: Sendable, Equatable {
 
     /// `T` or `I` marks an open transaction, `W` a write to a transactional table, and `w` a write to any other.
     private mutating func recordTransactionState(_ letters: UnsafeRawBufferPointer) {
-        var writes: TransactionWrites = letters.first == UInt8(ascii: "T") || letters.first == UInt8(ascii: "I") ? [] : .unreported
+        var writes: TransactionWrites =
+            letters.first == UInt8(ascii: "T") || letters.first == UInt8(ascii: "I") ? [] : .unreported
         if letters.contains(UInt8(ascii: "W")) { writes.insert(.transactional) }
         if letters.contains(UInt8(ascii: "w")) { writes.insert(.nonTransactional) }
         transactionWrites = writes

@@ -54,7 +54,8 @@ package final class StatementValues: Sendable, Equatable {
     package let kind: Kind
     package let payload: [UInt8]
     package let longData: [LongData]
-    /// The session's default database when it prepared the statement, which resolves the table names. Nil for the current database.
+    /// The session's default database when it prepared the statement, which resolves the table names. Nil for the
+    /// current database.
     package let database: [UInt8]?
     /// The client's statement ID, if the client requested a cursor.
     package let cursorStatementID: UInt32?
@@ -62,7 +63,11 @@ package final class StatementValues: Sendable, Equatable {
     package let parsingSettings: ParsingSettings?
 
     package init(
-        _ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil,
+        _ kind: Kind,
+        payload: [UInt8],
+        long: [LongData] = [],
+        database: [UInt8]? = nil,
+        cursor: UInt32? = nil,
         parsingSettings: ParsingSettings? = nil
     ) {
         self.parsingSettings = parsingSettings
@@ -74,9 +79,12 @@ package final class StatementValues: Sendable, Equatable {
     }
 
     package static func == (one: StatementValues, other: StatementValues) -> Bool {
-        one.kind == other.kind && one.payload == other.payload && one.longData == other.longData && one.database == other.database
-            && one.cursorStatementID == other.cursorStatementID && one.parsingSettings == other.parsingSettings
+        one.kind == other.kind && one.payload == other.payload && one.longData == other.longData
+            && one.database == other.database && one.cursorStatementID == other.cursorStatementID
+            && one.parsingSettings == other.parsingSettings
     }
 
-    package var byteCount: Int { longData.isEmpty ? payload.count : longData.reduce(payload.count) { $0 + $1.bytes.count } }
+    package var byteCount: Int {
+        longData.isEmpty ? payload.count : longData.reduce(payload.count) { $0 + $1.bytes.count }
+    }
 }

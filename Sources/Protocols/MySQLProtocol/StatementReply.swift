@@ -52,8 +52,8 @@ package struct PreparedStatement: Sendable, Equatable {
 
 /// The client-side state machine that parses a server's responses to statements.
 ///
-/// Idle → (request sent) → awaiting → columns → rows → awaiting, while more results follow, or idle. The handshake must have negotiated
-/// CLIENT_PROTOCOL_41 and CLIENT_DEPRECATE_EOF, so that a result set ends with an OK packet.
+/// Idle → (request sent) → awaiting → columns → rows → awaiting, while more results follow, or idle. The handshake must
+/// have negotiated CLIENT_PROTOCOL_41 and CLIENT_DEPRECATE_EOF, so that a result set ends with an OK packet.
 ///
 /// Sources: https://mariadb.com/kb/en/com_query/ https://mariadb.com/kb/en/result-set-packets/
 package struct StatementReply: Sendable {
@@ -154,7 +154,9 @@ package struct StatementReply: Sendable {
         var reader = PayloadReader(payload)
         // 0xfb requests a file for LOAD DATA LOCAL. The server sends it only if the handshake enabled local files.
         if first == 0xfb { return .wantsFile([UInt8](payload.dropFirst())) }
-        guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else { return .unintelligible }
+        guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else {
+            return .unintelligible
+        }
         columnCount = Int(count)
         // If metadata caching was negotiated, one byte says whether column definitions follow.
         let flag: UInt8? = reader.unreadBytes.count == 1 ? reader.unreadBytes[0] : nil
@@ -197,7 +199,11 @@ package struct StatementReply: Sendable {
 
     private mutating func receivedPreparedColumn(_ payload: UnsafeRawBufferPointer, left: Int) -> Step {
         guard let column = try? ColumnDefinition(payload: payload) else { return .unintelligible }
-        if prepared.parameters.count < parameterCount { prepared.parameters.append(column) } else { prepared.columns.append(column) }
+        if prepared.parameters.count < parameterCount {
+            prepared.parameters.append(column)
+        } else {
+            prepared.columns.append(column)
+        }
         return advancePrepareResponse(left: left - 1)
     }
 
@@ -218,7 +224,8 @@ package struct StatementReply: Sendable {
         if first == 0xff { return receivedError(payload) }
         if case .fieldList = request { return .row }
         return hasBinaryRows
-            ? (first == 0 ? .row : .unintelligible) : RowFields.hasExactFieldCount(payload, count: columnCount) ? .row : .unintelligible
+            ? (first == 0 ? .row : .unintelligible)
+            : RowFields.hasExactFieldCount(payload, count: columnCount) ? .row : .unintelligible
     }
 
     private mutating func receivedOK(_ payload: UnsafeRawBufferPointer) -> Step {
@@ -255,7 +262,8 @@ extension ColumnDefinition {
         decimals = try reader.integer(UInt8.self)
     }
 
-    /// Returns the definition for a client, with the extended metadata field only if the client supports `extendedMetadata`.
+    /// Returns the definition for a client, with the extended metadata field only if the client supports
+    /// `extendedMetadata`.
     package func payload(isExtended: Bool) -> [UInt8] {
         // The original name follows the alias. Extended metadata lies between that name and the fixed fields.
         let extensions = payload.withUnsafeBytes { bytes in
@@ -268,7 +276,8 @@ extension ColumnDefinition {
         return payload[..<extensions] + (isExtended ? [0] : []) + payload[end...]
     }
 
-    /// Like `payload(isExtended:)`, for a COM_FIELD_LIST definition, which ends with a default value. Returns nil if it is malformed.
+    /// Like `payload(isExtended:)`, for a COM_FIELD_LIST definition, which ends with a default value. Returns nil if it
+    /// is malformed.
     package static func fieldListPayload(_ payload: UnsafeRawBufferPointer, isExtended: Bool) -> [UInt8]? {
         var reader = PayloadReader(payload)
         do {
@@ -282,7 +291,8 @@ extension ColumnDefinition {
                 (try? probe.lengthEncodedString().count) == fixedFieldsBytes
                 && (probe.unreadBytes.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
             guard hasExtensions != isExtended else { return [UInt8](payload) }
-            return payload[..<before] + (isExtended ? [0] : []) + (hasExtensions ? extended.unreadBytes : reader.unreadBytes)
+            return payload[..<before] + (isExtended ? [0] : [])
+                + (hasExtensions ? extended.unreadBytes : reader.unreadBytes)
         } catch {
             return nil
         }
@@ -291,7 +301,8 @@ extension ColumnDefinition {
     /// Creates a text column that belongs to no table.
     package init(text name: String) {
         var bytes: [UInt8] = []
-        // Catalog, schema, table alias, table, column alias, and the original column name, which is empty for an expression.
+        // Catalog, schema, table alias, table, column alias, and the original column name, which is empty for an
+        // expression.
         for text in ["def", "", "", "", name, ""] { bytes.append(lengthEncoded: Array(text.utf8)) }
         bytes.append(UInt8(Self.fixedFieldsBytes))
         charset = Self.utf8CollationID

@@ -40,7 +40,11 @@ package struct StreamingRowParser: Sendable {
                 continue
             case .length(let value, let read, let bytes):
                 let value = value | UInt64(first) << (8 * UInt64(read))
-                if read + 1 < bytes { state = .length(value, read: read + 1, of: bytes) } else { beginValue(value, body) }
+                if read + 1 < bytes {
+                    state = .length(value, read: read + 1, of: bytes)
+                } else {
+                    beginValue(value, body)
+                }
             case .betweenFields:
                 guard parsedFieldCount < fieldCount else { return false }
                 switch first {

@@ -16,9 +16,11 @@ package struct TextResultSet: Sendable, Equatable {
         var output: [UInt8] = []
         var count: [UInt8] = []
         count.append(lengthEncoded: UInt64(columns.count))
-        for payload in [count] + columns.map({ ColumnDefinition(text: $0).payload }) + [EOFPacket.payload] + rows.map(RowFields.payload) + [
-            EOFPacket.payload
-        ] {
+        for payload in [count] + columns.map({ ColumnDefinition(text: $0).payload }) + [EOFPacket.payload]
+            + rows.map(RowFields.payload) + [
+                EOFPacket.payload
+            ]
+        {
             payload.withUnsafeBytes { PacketWriter.frame($0, sequence: &sequence, into: &output) }
         }
         return output

@@ -11,7 +11,8 @@
     package static let unreported: TransactionWrites = TransactionWrites(rawValue: 4)
 }
 
-/// Follows a connection's `session_track_transaction_info` reports, which include writes through views, functions and triggers.
+/// Follows a connection's `session_track_transaction_info` reports, which include writes through views, functions and
+/// triggers.
 ///
 /// Source: https://mariadb.com/kb/en/server-system-variables/#session_track_transaction_info
 package struct TransactionTracker: Sendable {

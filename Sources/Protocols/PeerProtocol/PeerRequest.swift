@@ -6,7 +6,8 @@ package import Telemetry
 
 /// Every request from one node to another, over a connection that began with `.peer <version>`. It travels as JSON.
 ///
-/// The names of cases and fields are part of the protocol. A later release may add optional fields, and cases that a `Feature` announces.
+/// The names of cases and fields are part of the protocol. A later release may add optional fields, and cases that a
+/// `Feature` announces.
 package enum PeerRequest: Equatable, Codable, Sendable {
     case election(ElectionRequest)
     case kill(SessionKill)
@@ -14,7 +15,8 @@ package enum PeerRequest: Equatable, Codable, Sendable {
     case processes
     case monitoring(MonitoringRequest), activity(ActivityRequest)
     case verify(VerifyRequest)
-    /// An operator's dot command or request, which the sending node has authorized, and the operator's name for the audit log.
+    /// An operator's dot command or request, which the sending node has authorized, and the operator's name for the
+    /// audit log.
     case command(line: String, operatorName: String), admin(AdminRequest, operatorName: String)
     /// The master of this epoch asks for the member's copy of the cluster's configuration.
     case readConfiguration(epoch: Epoch)
@@ -22,7 +24,8 @@ package enum PeerRequest: Equatable, Codable, Sendable {
     case storeConfiguration(ClusterConfiguration)
     /// A member asks its master for the present version, and for the entries that publish its own site and vote.
     case fetchConfiguration(copy: ClusterConfiguration, labels: [String: String?])
-    /// The random name of the sending process. A node with the same data directory responds with that of its own process.
+    /// The random name of the sending process. A node with the same data directory responds with that of its own
+    /// process.
     case identify(instance: String)
 
     /// The version changes only if the meaning of an existing request or response does.
@@ -33,7 +36,8 @@ package enum PeerRequest: Equatable, Codable, Sendable {
         switch self {
         case .election(let request): request.epoch.map { $0 <= WriterID.epochMax } ?? true
         case .monitoring(.digests(let most)): (1...MonitoringRequest.digestsMax).contains(most)
-        case .monitoring(.incident(let time, let what, _)): Incident.broadcastEvents.contains(what) && time.utf8.count <= 32
+        case .monitoring(.incident(let time, let what, _)):
+            Incident.broadcastEvents.contains(what) && time.utf8.count <= 32
         case .verify(let request): request.isWellFormed
         case .storeConfiguration(let copy), .fetchConfiguration(let copy, _): copy.isWithinLimits
         case .kill, .processes, .monitoring, .activity, .command, .admin, .readConfiguration, .identify: true
@@ -59,7 +63,9 @@ package enum PeerReply: Codable, Sendable {
 
     package var rows: [[String?]]? { if case .rows(let rows) = self { rows } else { nil } }
     package var report: NodeReport? { if case .report(let report) = self { report } else { nil } }
-    package var configuration: ClusterConfiguration? { if case .configuration(let copy) = self, copy.isWithinLimits { copy } else { nil } }
+    package var configuration: ClusterConfiguration? {
+        if case .configuration(let copy) = self, copy.isWithinLimits { copy } else { nil }
+    }
 }
 
 /// A peer request about leadership.
@@ -67,8 +73,8 @@ package enum ElectionRequest: Equatable, Codable, Sendable {
     case vote(VoteRequest)
     /// The leader of this epoch asks the receiver to campaign immediately.
     case timeoutNow(Epoch)
-    /// Sent before `timeoutNow`, for the receiver's audit log. `waitedMs` is how long writes have been delayed. `trouble` is the master's
-    /// problem, or nil if an operator requested the handover.
+    /// Sent before `timeoutNow`, for the receiver's audit log. `waitedMs` is how long writes have been delayed.
+    /// `trouble` is the master's problem, or nil if an operator requested the handover.
     case announceHandover(waitedMs: UInt32, trouble: String?)
     /// The sender is the leader of this epoch.
     case announceLeader(Epoch)
@@ -99,7 +105,8 @@ package enum ElectionReply: Equatable, Codable, Sendable {
     case epoch(Epoch)
     /// The set of up-to-date nodes, as a witness has stored it on disk.
     case inSyncRecord(InSyncRecord)
-    /// The responder answers claims. It also says whether it has given way and not caught up yet, and which forced promotion it has left.
+    /// The responder answers claims. It also says whether it has given way and not caught up yet, and which forced
+    /// promotion it has left.
     case side(hasYielded: Bool, undone: WriterID?)
     /// The answer to a claim, with the responder's log.
     case verdict(SplitVerdict, history: LogHistory)

@@ -1,6 +1,7 @@
 import ClusterModel
 
-/// A request to kill a session on any node. The session is identified by the connection ID that its client got in the handshake.
+/// A request to kill a session on any node. The session is identified by the connection ID that its client got in the
+/// handshake.
 package struct SessionKill: Equatable, Codable, Sendable {
     /// When several event loops report an outcome for one request, the latest case in this list wins.
     package enum Outcome: String, Codable, Sendable, Comparable, CaseIterable {
@@ -11,7 +12,9 @@ package struct SessionKill: Equatable, Codable, Sendable {
         case foreign
         case done
 
-        package static func < (a: Outcome, b: Outcome) -> Bool { (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0) }
+        package static func < (a: Outcome, b: Outcome) -> Bool {
+            (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0)
+        }
     }
 
     package let targetConnectionID: UInt32

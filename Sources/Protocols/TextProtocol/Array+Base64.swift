@@ -3,7 +3,10 @@ extension [UInt8] {
     mutating func append(base64 bytes: UnsafeRawBufferPointer) {
         var offset = 0
         while bytes.count - offset >= 3 {
-            appendBase64Digits(UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8 | UInt32(bytes[offset + 2]), count: 4)
+            appendBase64Digits(
+                UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8 | UInt32(bytes[offset + 2]),
+                count: 4
+            )
             offset += 3
         }
         switch bytes.count - offset {

@@ -22,7 +22,10 @@ extension [ReplyField] {
 extension ReplyError {
     /// Converts an error that another node sent as text. Returns nil if this node does not know its code.
     package init?(_ failure: ReplyFailure) {
-        guard let code = UInt16(failure.code).map(Code.database) ?? ProtocolErrorCode(rawValue: failure.code).map(Code.node) else { return nil }
+        guard
+            let code = UInt16(failure.code).map(Code.database)
+                ?? ProtocolErrorCode(rawValue: failure.code).map(Code.node)
+        else { return nil }
         self.init(code: code, state: failure.sqlState, message: failure.message)
     }
 }

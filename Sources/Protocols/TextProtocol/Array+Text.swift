@@ -1,6 +1,7 @@
 import ClusterModel
 
-// Helpers that scan and append raw bytes. The loops examine a whole block before they branch, so that the compiler can vectorize them.
+// Helpers that scan and append raw bytes. The loops examine a whole block before they branch, so that the compiler can
+// vectorize them.
 
 extension UInt8 {
     /// A space or a tab.

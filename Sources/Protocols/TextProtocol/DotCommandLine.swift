@@ -29,9 +29,13 @@ enum DotCommandLine: Equatable {
         case ".quit": words.commandIfAtEnd(.quit)
         case ".format": words.next().flatMap { ReplyFormat(rawValue: $0) }.flatMap { words.commandIfAtEnd(.format($0)) }
         case ".wait": parseWait(&words)
-        case ".consistency": words.next().flatMap { ReadConsistency(rawValue: $0) }.flatMap { words.commandIfAtEnd(.consistency($0)) }
+        case ".consistency":
+            words.next().flatMap { ReadConsistency(rawValue: $0) }.flatMap { words.commandIfAtEnd(.consistency($0)) }
         case ".max-staleness": parseMaxStaleness(&words)
-        case ".remove": words.next().flatMap { $0.isDecimal ? NodeID($0) : nil }.flatMap { words.commandIfAtEnd(.admin(.remove($0))) }
+        case ".remove":
+            words.next().flatMap { $0.isDecimal ? NodeID($0) : nil }.flatMap {
+                words.commandIfAtEnd(.admin(.remove($0)))
+            }
         case ".vote": parseVote(&words)
         case ".promote": parsePromote(&words)
         case ".rebuild": words.commandIfAtEnd(.admin(.rebuild))
@@ -50,25 +54,39 @@ enum DotCommandLine: Equatable {
         case ".cluster": words.commandIfAtEnd(.admin(.overview))
         case ".history": words.commandIfAtEnd(.admin(.history))
         case ".inspect": words.commandIfAtEnd(.admin(.inspect))
-        case ".reach": words.next().flatMap { $0.utf8.count <= 300 ? NodeAddress($0) : nil }.flatMap { words.commandIfAtEnd(.admin(.reach($0))) }
+        case ".reach":
+            words.next().flatMap { $0.utf8.count <= 300 ? NodeAddress($0) : nil }.flatMap {
+                words.commandIfAtEnd(.admin(.reach($0)))
+            }
         case ".token": parseToken(&words)
         case ".join": parseJoin(&words)
         case ".on": parseRelayed(&words)
         case ".import", ".backup", ".config", ".rotate": parseReleased(name, &words)
-        case ".control": words.restAfterBlank().flatMap { $0.count <= messageBytesMax ? JSON.decode($0) : nil }.map { .command(.admin(.control($0))) }
+        case ".control":
+            words.restAfterBlank().flatMap { $0.count <= messageBytesMax ? JSON.decode($0) : nil }.map {
+                .command(.admin(.control($0)))
+            }
         case ".whoami": words.commandIfAtEnd(.whoami)
         case ".id": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.id($0)) }
         case ".outcome": words.next().flatMap { TransactionID($0) }.flatMap { words.commandIfAtEnd(.outcome($0)) }
         case ".auth": parseAuth(&words)
         case ".verify": parseVerify(&words)
-        case ".link": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.link(version: $0)) }
-        case ".peer": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.peer(version: $0)) }
+        case ".link":
+            words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.link(version: $0)) }
+        case ".peer":
+            words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.peer(version: $0)) }
         case ".forwarded": parseForwarded(&words)
-        case ".gateway-link": words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap { words.commandIfAtEnd(.gatewayLink(version: $0)) }
+        case ".gateway-link":
+            words.next().flatMap { $0.isDecimal ? Int($0) : nil }.flatMap {
+                words.commandIfAtEnd(.gatewayLink(version: $0))
+            }
         case ".gateway-session": parseGatewaySession(&words)
         case ".sql": body(&words)
         default:
-            .malformed(code: .unknownCommand, message: "\(truncatedName(name)) is not a command of this node; .help lists them")
+            .malformed(
+                code: .unknownCommand,
+                message: "\(truncatedName(name)) is not a command of this node; .help lists them"
+            )
         }
     }
 
@@ -80,7 +98,9 @@ enum DotCommandLine: Equatable {
     }
 
     private static func parseVote(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let id = words.next().flatMap({ $0.isDecimal ? NodeID($0) : nil }), let word = words.next(), word == "on" || word == "off" else {
+        guard let id = words.next().flatMap({ $0.isDecimal ? NodeID($0) : nil }), let word = words.next(),
+            word == "on" || word == "off"
+        else {
             return nil
         }
         return words.commandIfAtEnd(.admin(.setVote(id, word == "on")))
@@ -96,24 +116,29 @@ enum DotCommandLine: Equatable {
         switch (words.next(), words.next()) {
         case ("list", nil): .command(.admin(.listTokens))
         case ("revoke", let id?) where id.isShortHexadecimal: words.commandIfAtEnd(.admin(.revokeToken(id: id)))
-        case ("revoke-key", let id?) where id.isShortHexadecimal: words.commandIfAtEnd(.admin(.revokeGatewayKey(id: id.lowercased())))
-        case ("create", let seconds?) where seconds.isDecimal: Int(seconds).flatMap { parseTokenKind(&words, lifetimeSeconds: $0) }
+        case ("revoke-key", let id?) where id.isShortHexadecimal:
+            words.commandIfAtEnd(.admin(.revokeGatewayKey(id: id.lowercased())))
+        case ("create", let seconds?) where seconds.isDecimal:
+            Int(seconds).flatMap { parseTokenKind(&words, lifetimeSeconds: $0) }
         default: nil
         }
     }
 
     private static func parseTokenKind(_ words: inout ArgumentScanner, lifetimeSeconds: Int) -> DotCommandLine? {
         guard let kind = words.next() else { return .command(.admin(.createToken(lifetimeSeconds: lifetimeSeconds))) }
-        return kind == "gateway" ? words.commandIfAtEnd(.admin(.createGatewayToken(lifetimeSeconds: lifetimeSeconds))) : nil
+        return kind == "gateway"
+            ? words.commandIfAtEnd(.admin(.createGatewayToken(lifetimeSeconds: lifetimeSeconds))) : nil
     }
 
     private static func parseGatewaySession(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let instance = words.next(), instance.isShortHexadecimal, let version = words.next(), version.isDecimal else { return nil }
+        guard let instance = words.next(), instance.isShortHexadecimal, let version = words.next(), version.isDecimal
+        else { return nil }
         return Int(version).flatMap { words.commandIfAtEnd(.gatewaySession(instance: instance, version: $0)) }
     }
 
     private static func parseJoin(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let id = words.next(), let nonce = words.next(), let proof = words.next(), [id, nonce, proof].allSatisfy(\.isShortHexadecimal)
+        guard let id = words.next(), let nonce = words.next(), let proof = words.next(),
+            [id, nonce, proof].allSatisfy(\.isShortHexadecimal)
         else { return nil }
         return words.commandIfAtEnd(.admin(.redeemToken(TokenProof(tokenID: id, nonce: nonce, proof: proof))))
     }
@@ -122,14 +147,17 @@ enum DotCommandLine: Equatable {
     private static let messageBytesMax: Int = 256 << 10
 
     private static func parseReleased(_ name: String, _ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let action = words.next(), case let message = words.next() ?? "", message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
+        guard let action = words.next(), case let message = words.next() ?? "",
+            message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
             let request = AdminRequest(releasedCommand: name, action: action, message: message)
         else { return nil }
         return words.commandIfAtEnd(.admin(.released(request, line: "\(name) \(action) \(message)")))
     }
 
     private static func parseRelayed(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let node = words.next(), node.isDecimal, let id = NodeID(node), let command = AdminCommand(relayableLine: words.restOfLine()) else {
+        guard let node = words.next(), node.isDecimal, let id = NodeID(node),
+            let command = AdminCommand(relayableLine: words.restOfLine())
+        else {
             return nil
         }
         return .command(.admin(.relayed(to: id, command)))
@@ -148,7 +176,9 @@ enum DotCommandLine: Equatable {
     }
 
     private static func parseForwarded(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let slave = words.next(), slave.isDecimal, let id = NodeID(slave), let version = words.next(), version.isDecimal else { return nil }
+        guard let slave = words.next(), slave.isDecimal, let id = NodeID(slave), let version = words.next(),
+            version.isDecimal
+        else { return nil }
         return Int(version).flatMap { words.commandIfAtEnd(.forwarded(by: id, version: $0)) }
     }
 
@@ -195,8 +225,8 @@ extension AdminCommand {
     /// Returns nil unless the line is a command that can be relayed.
     package init?(relayableLine line: String) {
         // The first check bounds the recursion.
-        guard !line.utf8.starts(with: ".on".utf8), case .command(.admin(let command)) = DotCommandLine(Array(line.utf8)[...]),
-            command.relayableLine != nil
+        guard !line.utf8.starts(with: ".on".utf8),
+            case .command(.admin(let command)) = DotCommandLine(Array(line.utf8)[...]), command.relayableLine != nil
         else { return nil }
         self = command
     }
@@ -228,7 +258,10 @@ private struct ArgumentScanner {
     mutating func restOfLine() -> String {
         defer { unreadBytes = [] }
         let text = unreadBytes.drop(while: \.isBlank)
-        return String(decoding: text.prefix((text.lastIndex { !$0.isBlank }.map { $0 - text.startIndex + 1 }) ?? 0), as: UTF8.self)
+        return String(
+            decoding: text.prefix((text.lastIndex { !$0.isBlank }.map { $0 - text.startIndex + 1 }) ?? 0),
+            as: UTF8.self
+        )
     }
 
     mutating func commandIfAtEnd(_ command: Command) -> DotCommandLine? { nextBytes() == nil ? .command(command) : nil }

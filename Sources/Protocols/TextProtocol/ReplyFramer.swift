@@ -9,8 +9,8 @@ package enum FramedReply: Equatable, Sendable {
 
 /// Finds the end of each JSON reply for a caller that relays replies byte for byte.
 ///
-/// Buffers only the first and last bytes of the current line, regardless of the reply's size. The patterns that it searches for contain
-/// quotes, which would be escaped inside a JSON string, so no value can match them.
+/// Buffers only the first and last bytes of the current line, regardless of the reply's size. The patterns that it
+/// searches for contain quotes, which would be escaped inside a JSON string, so no value can match them.
 package struct ReplyFramer: Sendable {
     private static let prefixBytesMax = 16
     private static let suffixBytesMax = 512
@@ -20,8 +20,8 @@ package struct ReplyFramer: Sendable {
 
     package init() {}
 
-    /// Scans more of the current reply. The first `count` bytes belong to it. If `reply` is not nil, the reply ends there and the remaining
-    /// bytes belong to the next one.
+    /// Scans more of the current reply. The first `count` bytes belong to it. If `reply` is not nil, the reply ends
+    /// there and the remaining bytes belong to the next one.
     package mutating func scan(_ bytes: UnsafeRawBufferPointer) -> (count: Int, reply: FramedReply?) {
         var offset = 0
         while offset < bytes.count {

@@ -1,4 +1,5 @@
-/// One line of a node's reply in the `tsv` format. A result set is `columns`, any number of `row`, then `end` or `endError`.
+/// One line of a node's reply in the `tsv` format. A result set is `columns`, any number of `row`, then `end` or
+/// `endError`.
 package enum ReplyEvent: Equatable, Sendable {
     case ok(ReplyPairs)
     case error(ReplyFailure)
@@ -11,7 +12,8 @@ package enum ReplyEvent: Equatable, Sendable {
 }
 
 extension ReplyEvent {
-    /// Whether this event completes the response to a request. A procedure call or a multi-statement request has several results.
+    /// Whether this event completes the response to a request. A procedure call or a multi-statement request has
+    /// several results.
     package var endsResponse: Bool {
         switch self {
         case .ok(let pairs), .end(let pairs): pairs["more"] != "1"
@@ -33,7 +35,10 @@ package struct ReplyPairs: Equatable, Sendable {
     init(_ text: ArraySlice<UInt8>) {
         all = text.split(separator: .space).map { part in
             let key = part.prefix { $0 != 0x3D }
-            return Pair(key: String(decoding: key, as: UTF8.self), value: String(decoding: part[key.endIndex...].dropFirst(), as: UTF8.self))
+            return Pair(
+                key: String(decoding: key, as: UTF8.self),
+                value: String(decoding: part[key.endIndex...].dropFirst(), as: UTF8.self)
+            )
         }
     }
 

@@ -56,7 +56,8 @@ package struct ReplyWriter: Sendable {
         }
     }
 
-    /// Writes the header of a result set. Use the returned writer to finish the result set before writing any other reply.
+    /// Writes the header of a result set. Use the returned writer to finish the result set before writing any other
+    /// reply.
     package func beginRows(_ columns: [Column], into out: inout [UInt8]) -> RowsWriter {
         RowsWriter(format: format, columns: columns, into: &out)
     }

@@ -43,7 +43,8 @@ package enum Command: Equatable, Sendable {
     case forwarded(by: NodeID, version: Int)
     /// Turns a gateway's connection into a link for `GatewayMessage`s.
     case gatewayLink(version: Int)
-    /// Begins a client session of the gateway whose link has named this instance. It continues like a forwarded session.
+    /// Begins a client session of the gateway whose link has named this instance. It continues like a forwarded
+    /// session.
     case gatewaySession(instance: String, version: Int)
 }
 

@@ -2,9 +2,11 @@ import ClusterModel
 
 /// Incrementally parses a client's bytes into requests. The input may be split at any byte.
 ///
-/// Runs in linear time and holds no buffer between requests. Buffers at most `lineBytesMax` bytes of a request, plus the bytes of the last `append`.
+/// Runs in linear time and holds no buffer between requests. Buffers at most `lineBytesMax` bytes of a request, plus
+/// the bytes of the last `append`.
 package struct RequestReader: Sendable {
-    /// The maximum request length in bytes, excluding the line ending. Longer requests are skipped without being buffered.
+    /// The maximum request length in bytes, excluding the line ending. Longer requests are skipped without being
+    /// buffered.
     package var lineBytesMax: Int
 
     private var buffer: [UInt8] = []
@@ -18,7 +20,8 @@ package struct RequestReader: Sendable {
         case line
         /// Discarding the rest of an oversized line. The buffer is empty.
         case skippingLine
-        /// Expecting a statement of `bytes` bytes, then a line ending. If `skipped` is true, only the line ending remains.
+        /// Expecting a statement of `bytes` bytes, then a line ending. If `skipped` is true, only the line ending
+        /// remains.
         case body(bytes: Int, skipped: Bool)
         /// Discarding the rest of an oversized body. The buffer is empty.
         case skippingBody(bytes: UInt64)
@@ -36,7 +39,8 @@ package struct RequestReader: Sendable {
     /// Whether the input so far ends at a request boundary.
     package var isBetweenRequests: Bool { if case .line = state { unreadBytes == 0 } else { false } }
 
-    /// Adds bytes received from the client. Call `next` until it returns nil before adding more, so that the buffer stays small.
+    /// Adds bytes received from the client. Call `next` until it returns nil before adding more, so that the buffer
+    /// stays small.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         switch state {
         case .line, .body, .switchedToLink: appendToBuffer(bytes)
@@ -74,7 +78,8 @@ package struct RequestReader: Sendable {
         }
     }
 
-    /// Discards the incomplete request and skips its remainder as it arrives. Returns false if there is none. Call after `next` returns nil.
+    /// Discards the incomplete request and skips its remainder as it arrives. Returns false if there is none. Call
+    /// after `next` returns nil.
     package mutating func discardPartialRequest() -> Bool {
         switch state {
         case .line where unreadBytes > 0:
@@ -90,7 +95,8 @@ package struct RequestReader: Sendable {
         return true
     }
 
-    /// Ends the input and returns a final request that lacks its line ending, if there is one. Call after `next` returns nil.
+    /// Ends the input and returns a final request that lacks its line ending, if there is one. Call after `next`
+    /// returns nil.
     package mutating func finishInput() -> Request? {
         defer { close() }
         if case .line = state, let request = readLine(to: buffer.count, next: buffer.count) { return request }
@@ -99,7 +105,10 @@ package struct RequestReader: Sendable {
         if unreadBytes == bytes || (unreadBytes == bytes + 1 && buffer.last == .carriageReturn) {
             return .sql(consume(readOffset..<readOffset + bytes, next: buffer.count))
         }
-        return .malformed(code: .badRequest, message: "the input ended after \(unreadBytes) of the \(bytes) bytes of .sql; it was not run")
+        return .malformed(
+            code: .badRequest,
+            message: "the input ended after \(unreadBytes) of the \(bytes) bytes of .sql; it was not run"
+        )
     }
 
     /// Removes and returns the bytes that followed the `.link` line.
@@ -116,7 +125,8 @@ extension RequestReader {
         return found
     }
 
-    /// Parses the line `readOffset..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to be read.
+    /// Parses the line `readOffset..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to
+    /// be read.
     private mutating func readLine(to end: Int, next: Int) -> Request? {
         var end = end
         if end > readOffset, buffer[end - 1] == .carriageReturn { end -= 1 }
@@ -140,7 +150,8 @@ extension RequestReader {
         return handleDotCommand(line)
     }
 
-    /// Detects a line like `POST /path HTTP/1.1`. Any web page can make a browser send one to a local port, with SQL in the following lines.
+    /// Detects a line like `POST /path HTTP/1.1`. Any web page can make a browser send one to a local port, with SQL in
+    /// the following lines.
     private static func isHTTP(_ line: ArraySlice<UInt8>) -> Bool {
         guard line.suffix(9).starts(with: httpVersion), let blank = line.firstIndex(of: 0x20) else { return false }
         return line[(blank + 1)...].first == 0x2F
@@ -170,7 +181,8 @@ extension RequestReader {
     /// Handles a line that has no line feed yet. Returns an error if it is already too long, and nil otherwise.
     private mutating func rejectLineIfTooLong() -> Request? {
         // One extra byte may be the carriage return of a CRLF.
-        let isLong = unreadBytes > lineBytesMax + 1 || (unreadBytes == lineBytesMax + 1 && buffer.last != .carriageReturn)
+        let isLong =
+            unreadBytes > lineBytesMax + 1 || (unreadBytes == lineBytesMax + 1 && buffer.last != .carriageReturn)
         guard isLong else {
             compact()
             return nil
@@ -182,7 +194,10 @@ extension RequestReader {
     }
 
     private func lineTooLongError() -> Request {
-        .malformed(code: .lineTooLong, message: "a request is at most \(lineBytesMax) bytes long here; this one was skipped, send it in parts")
+        .malformed(
+            code: .lineTooLong,
+            message: "a request is at most \(lineBytesMax) bytes long here; this one was skipped, send it in parts"
+        )
     }
 }
 
@@ -205,7 +220,11 @@ extension RequestReader {
         guard buffer[end] == .lineFeed else {
             close()
             return .request(
-                .fatal(code: .badRequest, message: "no line break follows the .sql body, so its byte count is wrong; closing the connection"))
+                .fatal(
+                    code: .badRequest,
+                    message: "no line break follows the .sql body, so its byte count is wrong; closing the connection"
+                )
+            )
         }
         state = .line
         guard skipped else { return .request(.sql(consume(readOffset..<readOffset + bytes, next: end + 1))) }
@@ -243,7 +262,8 @@ extension RequestReader {
         return taken
     }
 
-    /// Frees the consumed bytes once they are at least as many as the unread ones, which amortizes the cost of the copy.
+    /// Frees the consumed bytes once they are at least as many as the unread ones, which amortizes the cost of the
+    /// copy.
     private mutating func compact() {
         guard readOffset > 0, readOffset >= unreadBytes else { return }
         buffer = Array(buffer[readOffset...])

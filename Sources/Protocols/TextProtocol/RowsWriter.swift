@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// Writes one result set. For each row, call `beginRow`, `field` for each column, and `endRow`. Then call `end` or `endWithError` once.
+/// Writes one result set. For each row, call `beginRow`, `field` for each column, and `endRow`. Then call `end` or
+/// `endWithError` once.
 ///
 /// Stores only the column types, so a result of any size can be streamed.
 package struct RowsWriter: Sendable {
@@ -66,7 +67,8 @@ package struct RowsWriter: Sendable {
         if format == .json {
             let form = jsonForms[field]
             unencodedTail.withUnsafeBytes {
-                form.isQuoted ? JSONReplies.append(part: $0, as: form, to: &out) : JSONReplies.append($0, as: form, to: &out)
+                form.isQuoted
+                    ? JSONReplies.append(part: $0, as: form, to: &out) : JSONReplies.append($0, as: form, to: &out)
             }
             if form.isQuoted { out.append(.quote) }
             unencodedTail = []
@@ -99,5 +101,7 @@ package struct RowsWriter: Sendable {
     }
 
     /// The last row must be complete.
-    package func endWithError(_ error: ReplyError, into out: inout [UInt8]) { ReplyWriter(format: format).endRowsWithError(error, into: &out) }
+    package func endWithError(_ error: ReplyError, into out: inout [UInt8]) {
+        ReplyWriter(format: format).endRowsWithError(error, into: &out)
+    }
 }

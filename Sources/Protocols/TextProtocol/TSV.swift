@@ -91,7 +91,8 @@ package enum TSV {
         out.append(contentsOf: value.utf8.lazy.map { $0 == .space || $0.isControl ? 0x5F : $0 })
     }
 
-    /// Unescapes one value of a row. Returns nil for NULL. As in MariaDB, the backslash of an unknown escape is dropped.
+    /// Unescapes one value of a row. Returns nil for NULL. As in MariaDB, the backslash of an unknown escape is
+    /// dropped.
     static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8]? {
         guard text.contains(.backslash) else { return Array(text) }
         if text.elementsEqual([.backslash, 0x4E]) { return nil }

@@ -19,8 +19,11 @@ extension BackupRequest {
                 TableRestoreRequest(
                     table: QualifiedName(database: fields["database"] ?? "", table: fields["table"] ?? ""),
                     copy: QualifiedName(database: fields["new_database"] ?? "", table: fields["new_table"] ?? ""),
-                    target: RestoreTarget(message: fields["target"] ?? fields["target_with_skips"] ?? ""), history: fields["history"],
-                    skipped: (fields["skipped"] ?? "").split(separator: ",").compactMap { GTID($0) }))
+                    target: RestoreTarget(message: fields["target"] ?? fields["target_with_skips"] ?? ""),
+                    history: fields["history"],
+                    skipped: (fields["skipped"] ?? "").split(separator: ",").compactMap { GTID($0) }
+                )
+            )
         }
     }
 
@@ -41,7 +44,8 @@ extension BackupRequest {
                 "database": request.table.database, "table": request.table.table,
                 "new_database": request.copy.database, "new_table": request.copy.table,
                 // Release 0.3.0 would ignore `skipped`, but refuses a request without `target`.
-                request.skipped.isEmpty ? "target" : "target_with_skips": request.target?.message, "history": request.history,
+                request.skipped.isEmpty ? "target" : "target_with_skips": request.target?.message,
+                "history": request.history,
                 "skipped": request.skipped.isEmpty ? nil : request.skipped.map(\.description).joined(separator: ","),
             ]
             return CommandMessage.encode(fields: fields)

@@ -3,7 +3,9 @@ package import ClusterModel
 extension ClusterConfiguration {
     /// Each line has a key, a revision, an author and, unless the key was removed, a value. One space separates them.
     package var releasedText: String {
-        entries.sorted { $0.key < $1.key }.map { "\($0) \($1.revision) \($1.author)" + ($1.value.map { " " + $0 } ?? "") + "\n" }.joined()
+        entries.sorted { $0.key < $1.key }.map {
+            "\($0) \($1.revision) \($1.author)" + ($1.value.map { " " + $0 } ?? "") + "\n"
+        }.joined()
     }
 
     /// Returns nil if the text is malformed or too long.
@@ -13,7 +15,9 @@ extension ClusterConfiguration {
             let words: [String] = line.split(separator: 0x20, maxSplits: 3, omittingEmptySubsequences: false).map {
                 String(decoding: $0, as: UTF8.self)
             }
-            guard words.count >= 3, let revision = Int(words[1]), (1...Self.versionMax).contains(revision), line.allSatisfy({ $0 >= 0x20 }) else {
+            guard words.count >= 3, let revision = Int(words[1]), (1...Self.versionMax).contains(revision),
+                line.allSatisfy({ $0 >= 0x20 })
+            else {
                 return nil
             }
             entries[words[0]] = Entry(value: words.dropFirst(3).first, revision: revision, author: words[2])

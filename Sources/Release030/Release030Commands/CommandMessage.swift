@@ -1,8 +1,11 @@
-/// Rows of text as one hexadecimal word. Release 0.3.0 sends it in dot commands, and `ddbnode.import` and the record of a restore store it.
+/// Rows of text as one hexadecimal word. Release 0.3.0 sends it in dot commands, and `ddbnode.import` and the record of
+/// a restore store it.
 package enum CommandMessage {
     package static func encode(_ rows: [[String]]) -> String {
         let digits = Array("0123456789abcdef".utf8)
-        let hexadecimal = { (field: String) in String(decoding: field.utf8.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self) }
+        let hexadecimal = { (field: String) in
+            String(decoding: field.utf8.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+        }
         return rows.map { $0.map(hexadecimal).joined(separator: ",") }.joined(separator: "/")
     }
 
@@ -15,7 +18,13 @@ package enum CommandMessage {
                 let digits = field.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
                 guard digits.count == field.count, digits.count % 2 == 0 else { return nil }
                 fields.append(
-                    String(decoding: stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }, as: UTF8.self))
+                    String(
+                        decoding: stride(from: 0, to: digits.count, by: 2).map {
+                            UInt8(digits[$0] << 4 | digits[$0 + 1])
+                        },
+                        as: UTF8.self
+                    )
+                )
             }
             rows.append(fields)
         }

@@ -27,7 +27,9 @@ extension ImportReport {
         func values(_ name: String) -> [String] { rows.filter { $0.count == 2 && $0[0] == name }.map { $0[1] } }
         notes = values("note")
         let sides = zip(values(Self.differenceNames[1]), values(Self.differenceNames[2]))
-        differences = zip(values(Self.differenceNames[0]), sides).map { ImportDifference($0, source: $1.0, cluster: $1.1) }
+        differences = zip(values(Self.differenceNames[0]), sides).map {
+            ImportDifference($0, source: $1.0, cluster: $1.1)
+        }
     }
 
     var rows: [[String]] {

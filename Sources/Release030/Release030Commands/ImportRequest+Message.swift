@@ -8,7 +8,9 @@ extension ImportRequest {
         let accepted: [String] = CommandMessage.decode(fields["accepted"] ?? "")?.first ?? []
         switch action {
         case .check, .start:
-            guard let address = NodeAddress(fields["address"] ?? fields["verified_address"] ?? ""), let user = fields["user"] else { return nil }
+            guard let address = NodeAddress(fields["address"] ?? fields["verified_address"] ?? ""),
+                let user = fields["user"]
+            else { return nil }
             var source: ImportSource = ImportSource(address: address, user: user, password: fields["password"] ?? "")
             source.trustedCAs = fields["ca"] ?? ""
             self = action == .check ? .check(source) : .start(source)
@@ -18,7 +20,13 @@ extension ImportRequest {
             guard let database = fields["database"], let table = fields["table"] else { return nil }
             self = .recopy(QualifiedName(database: database, table: table))
         case .cutover:
-            self = .cutover(CutoverOptions(reverse: fields["reverse"] == "true", accepted: accepted, waitsForReadOnly: fields["wait"] == "true"))
+            self = .cutover(
+                CutoverOptions(
+                    reverse: fields["reverse"] == "true",
+                    accepted: accepted,
+                    waitsForReadOnly: fields["wait"] == "true"
+                )
+            )
         case .allow: return nil
         case .abort: self = .abort
         case .revert: self = .revert
@@ -32,14 +40,16 @@ extension ImportRequest {
         case .check(let source), .start(let source):
             let trustedCAs: String? = source.trustedCAs.isEmpty ? nil : source.trustedCAs
             return CommandMessage.encode(fields: [
-                trustedCAs == nil ? "address" : "verified_address": "\(source.address)", "user": source.user, "password": source.password,
-                "ca": trustedCAs,
+                trustedCAs == nil ? "address" : "verified_address": "\(source.address)", "user": source.user,
+                "password": source.password, "ca": trustedCAs,
             ])
-        case .verify(let id, let accepted): return CommandMessage.encode(fields: ["id": id, "accepted": encoded(accepted)])
+        case .verify(let id, let accepted):
+            return CommandMessage.encode(fields: ["id": id, "accepted": encoded(accepted)])
         case .recopy(let name): return CommandMessage.encode(fields: ["database": name.database, "table": name.table])
         case .cutover(let options):
             return CommandMessage.encode(fields: [
-                "reverse": "\(options.reverse)", "accepted": encoded(options.accepted), "wait": options.waitsForReadOnly ? "true" : nil,
+                "reverse": "\(options.reverse)", "accepted": encoded(options.accepted),
+                "wait": options.waitsForReadOnly ? "true" : nil,
             ])
         case .finish(let force): return CommandMessage.encode(fields: ["force": "\(force)"])
         case .status, .abort, .revert, .allow: return ""

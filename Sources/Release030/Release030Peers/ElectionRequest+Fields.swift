@@ -18,7 +18,10 @@ extension ElectionRequest {
         case .peerStatus: ["standing"]
         case .storeInSyncRecord(let record): ["record", record.text]
         case .claim(let claim, let list):
-            ["claim", "\(claim.epoch)", claim.ageMs.map { "\($0)" }, claim.lastWrite.map { "\($0)" }, claim.history.wireText, list]
+            [
+                "claim", "\(claim.epoch)", claim.ageMs.map { "\($0)" }, claim.lastWrite.map { "\($0)" },
+                claim.history.wireText, list,
+            ]
         }
     }
 
@@ -28,14 +31,18 @@ extension ElectionRequest {
         let numbers = words.map { UInt64($0) }
         switch words.first {
         case "vote" where words.count == 7:
-            guard let kind = VoteRequest.Kind(rawValue: words[1]), let epoch = Epoch(told: words[2]), let logEpoch = numbers[3],
-                let sequence = numbers[4],
+            guard let kind = VoteRequest.Kind(rawValue: words[1]), let epoch = Epoch(told: words[2]),
+                let logEpoch = numbers[3], let sequence = numbers[4],
                 let stampEpoch = numbers[5], let version = numbers[6]
             else { return nil }
             self = .vote(
                 VoteRequest(
-                    kind: kind, epoch: epoch, logEnd: LogEnd(epoch: Epoch(rawValue: logEpoch), sequence: sequence),
-                    stamp: MemberSetStamp(epoch: Epoch(rawValue: stampEpoch), version: version)))
+                    kind: kind,
+                    epoch: epoch,
+                    logEnd: LogEnd(epoch: Epoch(rawValue: logEpoch), sequence: sequence),
+                    stamp: MemberSetStamp(epoch: Epoch(rawValue: stampEpoch), version: version)
+                )
+            )
         case "timeout-now" where words.count == 2:
             guard let epoch = Epoch(told: words[1]) else { return nil }
             self = .timeoutNow(epoch)
@@ -52,7 +59,10 @@ extension ElectionRequest {
             self = .storeInSyncRecord(record)
         case "claim" where words.count == 6:
             guard let epoch = Epoch(told: words[1]), let history = LogHistory(wireText: words[4]) else { return nil }
-            self = .claim(SplitClaim(epoch: epoch, ageMs: Int(words[2]), lastWrite: numbers[3], history: history), memberList: words[5])
+            self = .claim(
+                SplitClaim(epoch: epoch, ageMs: Int(words[2]), lastWrite: numbers[3], history: history),
+                memberList: words[5]
+            )
         default: return nil
         }
     }
@@ -80,7 +90,10 @@ extension ElectionReply {
             case ("vote", _): VoteReply(fields).map { .vote($0) }
             case ("standing", _): PeerStatus(fields).map { .peerStatus($0) }
             case ("side", _) where fields.count == 3:
-                .side(hasYielded: fields[1] == "yielded", undone: fields[2].flatMap { UInt32($0) }.flatMap(WriterID.init(server:)))
+                .side(
+                    hasYielded: fields[1] == "yielded",
+                    undone: fields[2].flatMap { UInt32($0) }.flatMap(WriterID.init(server:))
+                )
             case ("verdict", _) where fields.count == 3:
                 SplitVerdict(rawValue: fields[1] ?? "").flatMap { verdict in
                     LogHistory(wireText: fields[2] ?? "").map { .verdict(verdict, history: $0) }
@@ -102,7 +115,9 @@ extension Epoch {
 
 /// The wire format of a vote is one row of fields.
 extension VoteReply {
-    var fields: [String?] { ["vote", isPreVote ? "pre" : "", "\(requestedEpoch)", "\(epoch)", isGranted ? "granted" : ""] }
+    var fields: [String?] {
+        ["vote", isPreVote ? "pre" : "", "\(requestedEpoch)", "\(epoch)", isGranted ? "granted" : ""]
+    }
 
     init?(_ fields: [String?]) {
         let words = fields.map { $0 ?? "" }
@@ -116,19 +131,24 @@ extension PeerStatus {
     /// The wire format.
     var fields: [String?] {
         [
-            "standing", "\(id)", "\(epoch)", isLeader ? "leads" : hasLeader ? "follows" : "", logEnd.map { "\($0.epoch)" },
-            logEnd.map { "\($0.sequence)" },
+            "standing", "\(id)", "\(epoch)", isLeader ? "leads" : hasLeader ? "follows" : "",
+            logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" },
         ]
             + (acknowledgedLogEnd.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])
     }
 
     init?(_ fields: [String?]) {
-        guard fields.count == 6 || fields.count == 8, fields[0] == "standing", let id = fields[1].flatMap({ NodeID($0) }),
-            let epoch = fields[2].flatMap({ Epoch(told: $0) })
+        guard fields.count == 6 || fields.count == 8, fields[0] == "standing",
+            let id = fields[1].flatMap({ NodeID($0) }), let epoch = fields[2].flatMap({ Epoch(told: $0) })
         else { return nil }
         self.init(
-            id: id, epoch: epoch, leads: fields[3] == "leads", follows: fields[3] == "follows", logEnd: Self.logEnd(fields[4...5]),
-            acknowledged: Self.logEnd(fields[6...]))
+            id: id,
+            epoch: epoch,
+            leads: fields[3] == "leads",
+            follows: fields[3] == "follows",
+            logEnd: Self.logEnd(fields[4...5]),
+            acknowledged: Self.logEnd(fields[6...])
+        )
     }
 
     private static func logEnd(_ fields: ArraySlice<String?>) -> LogEnd? {

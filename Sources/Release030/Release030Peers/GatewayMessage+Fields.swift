@@ -10,13 +10,24 @@ extension GatewayMessage {
         let fields: [String]
         switch self {
         case .features, .standing: return nil
-        case .report(let report): fields = ["report", report.instance, report.name, report.version, text(report.slot), "\(report.clientCount)"]
+        case .report(let report):
+            fields = [
+                "report", report.instance, report.name, report.version, text(report.slot), "\(report.clientCount)",
+            ]
         case .killed(let request, let outcome): fields = ["killed", "\(request)", outcome.rawValue]
-        case .heartbeat(let beat): fields = ["heartbeat", "\(beat.epoch)", "\(beat.knowsMaster)", "\(beat.electionTimeoutMs)", text(beat.slot)]
-        case .members(let cluster, let members): fields = ["members", cluster] + members.flatMap { [$0.key, $0.value.description] }
-        case .defaults(let version, let replay, let variables): fields = ["defaults", version, replay] + variables.flatMap { [$0.key, $0.value] }
+        case .heartbeat(let beat):
+            fields = [
+                "heartbeat", "\(beat.epoch)", "\(beat.knowsMaster)", "\(beat.electionTimeoutMs)", text(beat.slot),
+            ]
+        case .members(let cluster, let members):
+            fields = ["members", cluster] + members.flatMap { [$0.key, $0.value.description] }
+        case .defaults(let version, let replay, let variables):
+            fields = ["defaults", version, replay] + variables.flatMap { [$0.key, $0.value] }
         case .kill(let request, let kill):
-            fields = ["kill", "\(request)", "\(kill.targetConnectionID)", "\(kill.killsQueryOnly)", kill.restrictedToUser.map { "=" + $0 } ?? ""]
+            fields = [
+                "kill", "\(request)", "\(kill.targetConnectionID)", "\(kill.killsQueryOnly)",
+                kill.restrictedToUser.map { "=" + $0 } ?? "",
+            ]
         case .renewedKey(let key): fields = ["key", key]
         case .revoked: fields = ["revoked"]
         }
@@ -32,19 +43,37 @@ extension GatewayMessage {
             fields.append(String(decoding: field, as: UTF8.self))
         }
         func pairs(from start: Int) -> [String: String] {
-            Dictionary(stride(from: start, to: fields.count - 1, by: 2).map { (fields[$0], fields[$0 + 1]) }) { first, _ in first }
+            Dictionary(stride(from: start, to: fields.count - 1, by: 2).map { (fields[$0], fields[$0 + 1]) }) {
+                first,
+                _ in first
+            }
         }
         switch (fields.first, fields.count) {
         case ("report", 6...):
             self = .report(
-                Report(instance: fields[1], name: fields[2], version: fields[3], slot: UInt32(fields[4]), clientCount: Int(fields[5]) ?? 0))
+                Report(
+                    instance: fields[1],
+                    name: fields[2],
+                    version: fields[3],
+                    slot: UInt32(fields[4]),
+                    clientCount: Int(fields[5]) ?? 0
+                )
+            )
         case ("killed", 3...):
             guard let request = Int(fields[1]) else { return nil }
             self = .killed(request: request, outcome: SessionKill.Outcome(rawValue: fields[2]) ?? .unanswered)
         case ("heartbeat", 5...):
             guard let epoch = UInt64(fields[1]), let timeoutMs = Int(fields[3]) else { return nil }
-            self = .heartbeat(Heartbeat(epoch: epoch, knowsMaster: fields[2] == "true", electionTimeoutMs: timeoutMs, slot: UInt32(fields[4])))
-        case ("members", 2...): self = .members(cluster: fields[1], addresses: pairs(from: 2).compactMapValues { NodeAddress($0) })
+            self = .heartbeat(
+                Heartbeat(
+                    epoch: epoch,
+                    knowsMaster: fields[2] == "true",
+                    electionTimeoutMs: timeoutMs,
+                    slot: UInt32(fields[4])
+                )
+            )
+        case ("members", 2...):
+            self = .members(cluster: fields[1], addresses: pairs(from: 2).compactMapValues { NodeAddress($0) })
         case ("defaults", 3...): self = .defaults(version: fields[1], replay: fields[2], variables: pairs(from: 3))
         case ("kill", 5...):
             guard let request = Int(fields[1]), let id = UInt32(fields[2]) else { return nil }

@@ -15,19 +15,24 @@ extension NodeReport {
 
     private static var textKeyPaths: [WritableKeyPath<Self, String>] {
         [
-            \.roleName, \.stateName, \.healthText, \.appliedPosition, \.mysqlAddress, \.httpURL, \.healthProblems, \.progressText, \.lastEventID,
-            \.version, \.databaseVersion, \.masterPortAddress, \.linkedNodeIDs,
+            \.roleName, \.stateName, \.healthText, \.appliedPosition, \.mysqlAddress, \.httpURL, \.healthProblems,
+            \.progressText, \.lastEventID, \.version, \.databaseVersion, \.masterPortAddress, \.linkedNodeIDs,
         ]
     }
     private static var flagKeyPaths: [WritableKeyPath<Self, Bool>] {
         [
-            \.isDatabaseHealthy, \.isServing, \.acceptsWrites, \.isInContactWithMaster, \.isSynchronous, \.isFailoverPaused, \.hasAutomaticFailover,
-            \.hasHealthProblem, \.isImporting,
+            \.isDatabaseHealthy, \.isServing, \.acceptsWrites, \.isInContactWithMaster, \.isSynchronous,
+            \.isFailoverPaused, \.hasAutomaticFailover, \.hasHealthProblem, \.isImporting,
         ]
     }
-    private static var numberKeyPaths: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clientCount, \.databaseUnresponsiveMs] }
+    private static var numberKeyPaths: [WritableKeyPath<Self, Int>] {
+        [\.id, \.epoch, \.clientCount, \.databaseUnresponsiveMs]
+    }
     private static var optionalNumberKeyPaths: [WritableKeyPath<Self, Int?>] {
-        [\.lagMs, \.lagBytes, \.failuresTolerated, \.diskFreeBytes, \.diskSizeBytes, \.startedAtUnixMs, \.requiredCopies]
+        [
+            \.lagMs, \.lagBytes, \.failuresTolerated, \.diskFreeBytes, \.diskSizeBytes, \.startedAtUnixMs,
+            \.requiredCopies,
+        ]
     }
 
     var wireRows: [[String?]] {
@@ -43,8 +48,12 @@ extension NodeReport {
         self.init()
         for (member, text) in zip(Self.textKeyPaths, rows[0]) { self[keyPath: member] = text ?? "" }
         for (member, text) in zip(Self.flagKeyPaths, rows[1]) { self[keyPath: member] = text == "true" }
-        for (member, text) in zip(Self.numberKeyPaths, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
-        for (member, text) in zip(Self.optionalNumberKeyPaths, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
+        for (member, text) in zip(Self.numberKeyPaths, rows[2]) {
+            self[keyPath: member] = text.flatMap { Int($0) } ?? 0
+        }
+        for (member, text) in zip(Self.optionalNumberKeyPaths, rows[3]) {
+            self[keyPath: member] = text.flatMap { Int($0) }
+        }
         settings = SettingsSummary(rows: rows[4...])
         gateways = rows[4...].filter { $0.first == "gateway" }.compactMap { GatewayStatus(row: Array($0.dropFirst())) }
     }

@@ -11,9 +11,11 @@ extension VerifyRequest {
         case .snapshot(let sequence): ["snapshot", String(sequence)]
         case .snapshotAt(let sequence): ["snapshot-at", String(sequence)]
         case .endSnapshot: ["end-snapshot"]
-        case .findBoundary(let name, let range, let row): ["cut", name.database, name.table, String(row)] + Self.wireFields(range)
+        case .findBoundary(let name, let range, let row):
+            ["cut", name.database, name.table, String(row)] + Self.wireFields(range)
         case .checksum(let name, let range): ["sum", name.database, name.table] + Self.wireFields(range)
-        case .listRows(let name, let range, let rows): ["list", name.database, name.table, String(rows)] + Self.wireFields(range)
+        case .listRows(let name, let range, let rows):
+            ["list", name.database, name.table, String(rows)] + Self.wireFields(range)
         case .storeDifferences(let known): ["keep", known.serialized]
         case .beginInBackground: ["background"]
         case .storeResult(let summary, let isComplete): ["result", summary, isComplete ? "complete" : nil]
@@ -39,7 +41,11 @@ extension VerifyRequest {
             let table = text()
             let after = text()
             let afterTable = text()
-            request = .listTables(database: database, table: table, after: after.map { TableName(database: $0, table: afterTable) })
+            request = .listTables(
+                database: database,
+                table: table,
+                after: after.map { TableName(database: $0, table: afterTable) }
+            )
         case "shape": request = name().flatMap { name in number().map { .readSchema(name, atLeast: $0) } }
         case "hold": request = .pauseApplying
         case "snapshot": request = number().map { .snapshot(atLeast: $0) }
@@ -47,10 +53,13 @@ extension VerifyRequest {
         case "end-snapshot": request = .endSnapshot
         case "cut":
             request = name().flatMap { name in
-                guard let row = number().flatMap({ Int(exactly: $0) }), let range = Self.decodeRange(&rest) else { return nil }
+                guard let row = number().flatMap({ Int(exactly: $0) }), let range = Self.decodeRange(&rest) else {
+                    return nil
+                }
                 return .findBoundary(table: name, range: range, row: row)
             }
-        case "sum": request = name().flatMap { name in Self.decodeRange(&rest).map { .checksum(table: name, range: $0) } }
+        case "sum":
+            request = name().flatMap { name in Self.decodeRange(&rest).map { .checksum(table: name, range: $0) } }
         case "list":
             request = name().flatMap { name in
                 guard let rows = number().flatMap({ Int(exactly: $0) }),
@@ -79,7 +88,8 @@ extension VerifyRequest {
     }
 
     private static func decodeBound(_ rest: inout ArraySlice<String?>) -> Key?? {
-        guard let count = (rest.popFirst() ?? nil).flatMap({ Int($0) }), (0...64).contains(count), rest.count >= count else { return nil }
+        guard let count = (rest.popFirst() ?? nil).flatMap({ Int($0) }), (0...64).contains(count), rest.count >= count
+        else { return nil }
         let parts = rest.prefix(count).compactMap { $0 }
         rest = rest.dropFirst(count)
         guard parts.count == count else { return nil }
@@ -115,13 +125,14 @@ extension VerifyError {
     }
 }
 
-/// The first row of a schema has the kind, engine, transaction support, index, CREATE statement and sequence number. One row per column
-/// follows, marked `c`, and then one row per key column, marked `k`.
+/// The first row of a schema has the kind, engine, transaction support, index, CREATE statement and sequence number.
+/// One row per column follows, marked `c`, and then one row per key column, marked `k`.
 extension VerifyReply {
     var schemaRows: [[String?]] {
         guard let schema else { return [[nil, nil, nil, nil, nil, "\(appliedSequence)"]] }
         let head: [String?] = [
-            schema.kind.rawValue, schema.engine, schema.isTransactional ? "1" : "0", schema.chunkIndexName, schema.createStatement,
+            schema.kind.rawValue, schema.engine, schema.isTransactional ? "1" : "0", schema.chunkIndexName,
+            schema.createStatement,
         ]
         let columns: [(String, ColumnSchema)] = schema.columns.map { ("c", $0) } + schema.keyColumns.map { ("k", $0) }
         return [head + ["\(appliedSequence)"]] + columns.map { [$0, $1.name, $1.type, $1.characterSet, $1.collation] }
@@ -136,8 +147,14 @@ extension VerifyReply {
         }
         let schema: TableSchema? = head[0].flatMap(TableSchema.Kind.init).map {
             TableSchema(
-                kind: $0, definition: head[4] ?? "", engine: head[1] ?? "", isTransactional: head[2] == "1", columns: columns("c"),
-                index: head[3] ?? "", key: columns("k"))
+                kind: $0,
+                definition: head[4] ?? "",
+                engine: head[1] ?? "",
+                isTransactional: head[2] == "1",
+                columns: columns("c"),
+                index: head[3] ?? "",
+                key: columns("k")
+            )
         }
         self.init(schema, sequence: head[5].flatMap { UInt64($0) } ?? 0)
     }

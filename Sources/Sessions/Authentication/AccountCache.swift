@@ -3,7 +3,8 @@ import MariaDBConnector
 
 /// The authentication data of all database accounts with one user name, whatever their hosts.
 struct AccountEntries {
-    /// The stored password hashes. From the matching hash and a client's challenge response, the node derives a credential to log in as that client.
+    /// The stored password hashes. From the matching hash and a client's challenge response, the node derives a
+    /// credential to log in as that client.
     let passwordHashes: [[UInt8]]
     let requiresTLS: Bool
     /// The address as which a client on this machine logs in, or nil for `localhost`.
@@ -23,10 +24,13 @@ struct AccountCache {
     private static let usersMax = 1000
 
     private var entriesByUser: [String: AccountEntries] = [:]
-    /// The value of the privilege change counter when the entries were cached. They are invalid once the counter changes.
+    /// The value of the privilege change counter when the entries were cached. They are invalid once the counter
+    /// changes.
     private var privilegeGeneration: UInt64 = 0
 
-    func cachedEntries(_ user: String, age: UInt64) -> AccountEntries? { age == self.privilegeGeneration ? entriesByUser[user] : nil }
+    func cachedEntries(_ user: String, age: UInt64) -> AccountEntries? {
+        age == self.privilegeGeneration ? entriesByUser[user] : nil
+    }
 
     mutating func store(_ entries: AccountEntries, of user: String, age: UInt64) {
         if age != self.privilegeGeneration || entriesByUser.count >= Self.usersMax {

@@ -34,7 +34,9 @@ struct AccountDefinition: Equatable {
         var found: [(WatchedAccount, AccountDefinition)] = []
         for account in accounts {
             do throws(DatabaseError) { found.append((account, try await definition(of: account.name))) } catch {
-                if Self.unknownAccountErrorNumbers.contains(error.number) { found.append((account, AccountDefinition(exists: false))) }
+                if Self.unknownAccountErrorNumbers.contains(error.number) {
+                    found.append((account, AccountDefinition(exists: false)))
+                }
             }
         }
         return found
@@ -43,24 +45,33 @@ struct AccountDefinition: Equatable {
     private func definition(of name: String) async throws(DatabaseError) -> AccountDefinition {
         let at: String.Index = name.lastIndex(of: "@") ?? name.endIndex
         let parts: [Substring] = [name[..<at], name[at...].dropFirst()]
-        let account: String = parts.map { String(decoding: SQLText.quoted(name: Array($0.utf8)), as: UTF8.self) }.joined(separator: "@")
+        let account: String = parts.map { String(decoding: SQLText.quoted(name: Array($0.utf8)), as: UTF8.self) }
+            .joined(separator: "@")
         let creation: String = try await lines("SHOW CREATE USER \(account)").first ?? ""
         // These clauses follow the last quoted text. The grants have the limits too.
         let tail: String.Index = creation.lastIndex { "'`\"".contains($0) } ?? creation.startIndex
-        let credentials: Substring = creation[..<tail] + creation[tail...].replacing(#/ ACCOUNT LOCK|( WITH)? MAX_\w+ \S+/#, with: "")
+        let credentials: Substring =
+            creation[..<tail] + creation[tail...].replacing(#/ ACCOUNT LOCK|( WITH)? MAX_\w+ \S+/#, with: "")
         let own: [String] = try await lines("SHOW GRANTS FOR \(account)")
         var grants: [String] = own
-        for role in own.compactMap({ $0.prefixMatch(of: #/GRANT (`(?:[^`]|``)*`|"(?:[^"]|"")*") TO /#)?.1 }) + ["PUBLIC"] {
+        for role in own.compactMap({ $0.prefixMatch(of: #/GRANT (`(?:[^`]|``)*`|"(?:[^"]|"")*") TO /#)?.1 }) + [
+            "PUBLIC"
+        ] {
             // PUBLIC does not exist before its first grant.
             grants += (try? await lines("SHOW GRANTS FOR \(role)")) ?? []
         }
         // Another account of the user may now be the one that a login matches.
-        grants += try await lines("SELECT Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(parts[0].utf8)))")
+        grants += try await lines(
+            "SELECT Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(parts[0].utf8)))"
+        )
         return AccountDefinition(
             credentials: Digests.sha1(Array(credentials.utf8)),
             privileges: Digests.sha1(Array(grants.sorted().joined(separator: "\n").utf8)),
-            isLocked: creation[tail...].contains(" ACCOUNT LOCK"))
+            isLocked: creation[tail...].contains(" ACCOUNT LOCK")
+        )
     }
 
-    private func lines(_ sql: String) async throws(DatabaseError) -> [String] { try await connection.result(of: sql).rows.compactMap { $0[0] } }
+    private func lines(_ sql: String) async throws(DatabaseError) -> [String] {
+        try await connection.result(of: sql).rows.compactMap { $0[0] }
+    }
 }

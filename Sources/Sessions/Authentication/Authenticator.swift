@@ -24,7 +24,11 @@ package final class Authenticator {
 
     /// - Parameter lookups: a connection of the node's administrator account.
     package init(
-        _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection,
+        _ node: NodeView,
+        _ slots: ClientSlots,
+        _ logins: any LoginService,
+        pool: ConnectionPool,
+        lookups: ControlConnection,
         rights: PrivilegeGeneration
     ) {
         self.node = node
@@ -37,7 +41,11 @@ package final class Authenticator {
     }
 
     /// Runs a short statement with a fresh login of the account, outside the client pool.
-    package func query(_ sql: String, as account: DatabaseAccount?, done: @escaping (Result<DatabaseError?, PoolError>) -> Void) {
+    package func query(
+        _ sql: String,
+        as account: DatabaseAccount?,
+        done: @escaping (Result<DatabaseError?, PoolError>) -> Void
+    ) {
         node.callOnNodeLoop({ [loginService] in loginService.query(sql, as: account, done: $0) }, done: done)
     }
 
@@ -51,11 +59,16 @@ package final class Authenticator {
     }
 
     /// Returns the account with its password hash, if the database accepted the same login a moment ago.
-    func cachedLogin(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?) -> DatabaseAccount? {
+    func cachedLogin(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?)
+        -> DatabaseAccount?
+    {
         let age = privilegeGeneration.value
-        guard node.facts.notReadyError == nil, let entries = accountCache.cachedEntries(account.user, age: age), let response else { return nil }
+        guard node.facts.notReadyError == nil, let entries = accountCache.cachedEntries(account.user, age: age),
+            let response
+        else { return nil }
         guard let hash = response.passwordHash(by: entries.passwordHashes) else {
-            // Recording the failure sends later logins through the rate limiter. Otherwise the cache would allow unlimited password guesses.
+            // Recording the failure sends later logins through the rate limiter. Otherwise the cache would allow
+            // unlimited password guesses.
             clientSlots.recordWrongPassword()
             return nil
         }
@@ -65,10 +78,13 @@ package final class Authenticator {
         return recentLogins.contains(account, age: age, nowMs: EventLoop.nowMs()) ? account : nil
     }
 
-    /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account requires TLS.
-    /// Without the hash, the database must challenge the client itself.
+    /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account
+    /// requires TLS. Without the hash, the database must challenge the client itself.
     func completeCredentials(
-        _ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void
+        _ account: DatabaseAccount,
+        _ response: NativePasswordResponse?,
+        _ agreement: NegotiatedTLS?,
+        done: @escaping (DatabaseAccount) -> Void
     ) {
         let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
         guard response != nil || agreement != nil || account.clientHost == nil else { return done(account) }
@@ -78,7 +94,9 @@ package final class Authenticator {
             if entries.requiresTLS { account.negotiatedTLS = agreement }
             return response?.passwordHash(by: entries.passwordHashes).map(account.with(passwordHash:)) ?? account
         }
-        if let known = accountCache.cachedEntries(account.user, age: privilegeGeneration.value).map(completed), known.passwordHash != nil {
+        if let known = accountCache.cachedEntries(account.user, age: privilegeGeneration.value).map(completed),
+            known.passwordHash != nil
+        {
             return done(known)
         }
         findEntries(of: account.user) { done($0.map(completed) ?? account) }
@@ -87,7 +105,9 @@ package final class Authenticator {
     /// Calls `done` with nil if the database does not answer.
     func findEntries(of user: String, done: @escaping (AccountEntries?) -> Void) {
         let age = privilegeGeneration.value
-        lookupConnection.query("SELECT Priv, Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))") { [self] result in
+        lookupConnection.query(
+            "SELECT Priv, Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))"
+        ) { [self] result in
             guard case .success(let found) = result else { return done(nil) }
             let entries = AccountEntries(found.rows.compactMap { $0[0] }, hosts: found.rows.compactMap { $0[1] })
             accountCache.store(entries, of: user, age: age)
@@ -95,25 +115,33 @@ package final class Authenticator {
         }
     }
 
-    /// Converts a user name to UTF-8, as the database would at a login. Calls `done` with nil if the database does not answer.
+    /// Converts a user name to UTF-8, as the database would at a login. Calls `done` with nil if the database does not
+    /// answer.
     func transcode(_ user: [UInt8], from charset: String, done: @escaping (String?) -> Void) {
         let bytes: String = SQLText.hexLiteral(Array(user.prefix(Self.userNameBytesMax)), in: "binary")
         // At a login, the server takes each byte of a binary name for a character.
-        lookupConnection.query("SELECT CONVERT(CONVERT(\(bytes) USING \(charset == "binary" ? "latin1" : charset)) USING utf8mb4)") { result in
+        lookupConnection.query(
+            "SELECT CONVERT(CONVERT(\(bytes) USING \(charset == "binary" ? "latin1" : charset)) USING utf8mb4)"
+        ) { result in
             done(try? result.get().firstField ?? String(decoding: user, as: UTF8.self))
         }
     }
 
     /// Logs in to the database. Without a password hash, the database's challenges are relayed to the client.
     ///
-    /// - Parameter evict: must disconnect the client. It is called if the client waits too long for its turn, or keeps other logins waiting.
+    /// - Parameter evict: must disconnect the client. It is called if the client waits too long for its turn, or keeps
+    ///   other logins waiting.
     func logInToDatabase(
-        _ account: DatabaseAccount, _ relay: any LoginRelay, evict: @escaping (_ hasBegun: Bool) -> Void,
+        _ account: DatabaseAccount,
+        _ relay: any LoginRelay,
+        evict: @escaping (_ hasBegun: Bool) -> Void,
         done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
     ) {
         let age = privilegeGeneration.value
         let finish: (Result<VerifiedLogin, PoolError>) -> Void = { [self] result in
-            if case .success(let login) = result { recentLogins.store(login, of: account, age: age, nowMs: EventLoop.nowMs()) }
+            if case .success(let login) = result {
+                recentLogins.store(login, of: account, age: age, nowMs: EventLoop.nowMs())
+            }
             done(result)
         }
         guard account.passwordHash == nil else { return pool.logIn(account, nil, done: finish) }
@@ -124,7 +152,11 @@ package final class Authenticator {
         }
         let begin = { [self] in
             // An anonymous account matches every user.
-            let sql: String = "SELECT 1 FROM mysql.global_priv WHERE User IN ('', \(SQLText.hexLiteral(Array(account.user.utf8)))) LIMIT 1"
+            let sql: String =
+                """
+                SELECT 1 FROM mysql.global_priv WHERE User IN ('', \(SQLText.hexLiteral(Array(account.user.utf8)))) \
+                LIMIT 1
+                """
             lookupConnection.query(sql) { [pool] result in
                 guard (try? result.get())?.rows.isEmpty == true else { return pool.logIn(account, relay, done: end) }
                 UnknownUserLogin.run(account, relay, pool, done: end)
@@ -133,7 +165,8 @@ package final class Authenticator {
         relayedLogins.enqueue(relay, slotsMax: runningMax, begin: begin, evict: evict)
     }
 
-    /// Converts a pool error for the client. If the node is not ready, the error gives that reason, because the database itself may be up.
+    /// Converts a pool error for the client. If the node is not ready, the error gives that reason, because the
+    /// database itself may be up.
     func loginError(_ error: PoolError) -> ReplyError {
         guard case .databaseDown = error, let reason = node.facts.notReadyError else { return error.reply }
         return ReplyError(.databaseDown, "no client can log in now: \(reason.messageText)")

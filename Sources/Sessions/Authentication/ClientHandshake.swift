@@ -2,7 +2,8 @@ import EventLoop
 package import MariaDBConnector
 import MySQLProtocol
 
-/// Relays authentication packets between the database and the client. Payloads are unchanged, and each side has its own sequence numbers.
+/// Relays authentication packets between the database and the client. Payloads are unchanged, and each side has its own
+/// sequence numbers.
 package final class ClientHandshake: LoginRelay {
     package let connectionAttributes: [UInt8]
     package private(set) var nativePasswordResponse: NativePasswordResponse?
@@ -10,12 +11,19 @@ package final class ClientHandshake: LoginRelay {
     private let sendPacket: ([UInt8], UInt8) -> Void
     private var lastClientSequence: UInt8
     package private(set) var salt: [UInt8]?
-    private var responseHandler: (([UInt8]?) -> Void)? { didSet { challengeSentMs = responseHandler.map { _ in EventLoop.nowMs() } } }
+    private var responseHandler: (([UInt8]?) -> Void)? {
+        didSet { challengeSentMs = responseHandler.map { _ in EventLoop.nowMs() } }
+    }
     package private(set) var challengeSentMs: Int?
     package private(set) var hasForwardedChallenge: Bool = false
     private var isDisconnected = false
 
-    package init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
+    package init(
+        attributes: [UInt8],
+        _ nativeAnswer: NativePasswordResponse?,
+        sequence: UInt8,
+        send: @escaping ([UInt8], UInt8) -> Void
+    ) {
         self.connectionAttributes = attributes
         self.nativePasswordResponse = nativeAnswer
         self.lastClientSequence = sequence
@@ -30,7 +38,8 @@ package final class ClientHandshake: LoginRelay {
         guard !isDisconnected else { return answer(nil) }
         self.responseHandler = answer
         hasForwardedChallenge = true
-        // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt that it received.
+        // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt
+        // that it received.
         if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.authPluginName {
             salt = Array(asked.data.prefix(Greeting.saltBytes))
         }

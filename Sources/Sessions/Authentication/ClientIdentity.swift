@@ -51,10 +51,13 @@ package final class ClientIdentity {
     package private(set) var hasAccount: Bool = false
     package private(set) var isLoggedIn = false { didSet { if oldValue { anonymousSinceMs = EventLoop.nowMs() } } }
     package private(set) var isLoggingIn = false
-    /// The database connection that the login opened. It is kept only if the node cannot log in again by itself, as with ed25519.
+    /// The database connection that the login opened. It is kept only if the node cannot log in again by itself, as
+    /// with ed25519.
     package private(set) var boundConnection: MariaDBConnection?
     /// The account toward whose limit of connections this session counts.
-    private var countedAccount: String? { didSet { if let oldValue { authenticator.clientSlots.endSession(of: oldValue) } } }
+    private var countedAccount: String? {
+        didSet { if let oldValue { authenticator.clientSlots.endSession(of: oldValue) } }
+    }
     let authenticator: Authenticator
     /// Nil once the client has disconnected.
     private var peer: (any ClientPeer)?
@@ -79,7 +82,9 @@ package final class ClientIdentity {
     package var serverCertificateHash: [UInt8]? { peer?.transport?.localCertificateHash }
 
     /// The database's hash of the password that the client logged in with, if it is known.
-    package var verifiedCredential: [UInt8]? { account?.passwordHash.map(Digests.sha1) ?? boundConnection?.login.verifiedCredential }
+    package var verifiedCredential: [UInt8]? {
+        account?.passwordHash.map(Digests.sha1) ?? boundConnection?.login.verifiedCredential
+    }
 
     /// Whether the client may do everything without an account.
     package var isOperator: Bool {
@@ -92,7 +97,9 @@ package final class ClientIdentity {
     }
 
     package var maySendRequests: Bool { isLoggedIn || isOperator || node.facts.settings.authentication == .none }
-    package var isLoginOverdue: Bool { !maySendRequests && EventLoop.nowMs() - anonymousSinceMs > Authenticator.loginTimeoutMs }
+    package var isLoginOverdue: Bool {
+        !maySendRequests && EventLoop.nowMs() - anonymousSinceMs > Authenticator.loginTimeoutMs
+    }
 
     /// The client as the audit log names it.
     package var auditName: String {
@@ -107,7 +114,9 @@ package final class ClientIdentity {
 
     package func disconnected() {
         (peer, boundConnection, countedAccount) = (nil, nil, nil)
-        if isLoggingIn { LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) } }
+        if isLoggingIn {
+            LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) }
+        }
     }
 
     /// - Parameter mayReturn: whether the client gets its account back if its next login fails.
@@ -128,31 +137,42 @@ package final class ClientIdentity {
     private var loginDeadlineMs: Int { EventLoop.nowMs() + node.facts.settings.failover.clientWaitForMasterMs }
 
     /// The database may be down for a moment during a change of master. A login waits for it, as a statement does.
-    private func mayWaitForDatabase(until deadlineMs: Int) -> Bool { EventLoop.nowMs() < deadlineMs && !node.facts.isStopping }
+    private func mayWaitForDatabase(until deadlineMs: Int) -> Bool {
+        EventLoop.nowMs() < deadlineMs && !node.facts.isStopping
+    }
 
     private func scheduleRetry(_ attempt: @escaping () -> Void) {
         node.loop.after(milliseconds: Self.retryDelayMs) { [self] in if isConnected { attempt() } }
     }
 
     private func auditFailedLogin(of user: String) {
-        let details = [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")]
+        let details = [
+            ("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine"),
+        ]
         AuditLog.shared.addEvent(AuditLog.failedLoginEvent, details, isUnprivileged: true)
     }
 
-    private func loginHost(for user: String) -> String? { remoteAddress ?? (user == "root" ? DatabaseAccount.localRootHost : nil) }
+    private func loginHost(for user: String) -> String? {
+        remoteAddress ?? (user == "root" ? DatabaseAccount.localRootHost : nil)
+    }
 
     // MARK: Logins with a known secret
 
     /// Logs in with a cleartext password, as the text protocol and HTTP do.
     package func logIn(user: [UInt8], password: [UInt8], done: @escaping Done) {
         let name = String(decoding: user, as: UTF8.self)
-        let account = DatabaseAccount(user: name, password: String(decoding: password, as: UTF8.self), host: loginHost(for: name))
+        let account = DatabaseAccount(
+            user: name,
+            password: String(decoding: password, as: UTF8.self),
+            host: loginHost(for: name)
+        )
         // An empty password is always rejected, because it does not prove the client's identity.
         guard !password.isEmpty else { return rejectLogin(account.user, done) }
         logIn(account, deadlineMs: loginDeadlineMs, done)
     }
 
-    /// Logs in with the credentials that a slave forwarded for its client. The forwarded address is trusted only if signed with one of `secrets`.
+    /// Logs in with the credentials that a slave forwarded for its client. The forwarded address is trusted only if
+    /// signed with one of `secrets`.
     package func logIn(_ login: ForwardedLogin, secrets: [[UInt8]], done: @escaping Done) {
         var account = login.account
         if !login.isSigned(by: secrets) {
@@ -167,7 +187,9 @@ package final class ClientIdentity {
     /// If the account requires TLS and the client's connection is encrypted, the database login uses TLS too.
     private func logIn(_ account: DatabaseAccount, deadlineMs: Int, _ done: @escaping Done) {
         let again = { [self] in logIn(account, deadlineMs: deadlineMs, done) }
-        guard negotiatedTLS != nil || account.clientHost == nil else { return verifyCredentials(account, deadlineMs: deadlineMs, again: again, done) }
+        guard negotiatedTLS != nil || account.clientHost == nil else {
+            return verifyCredentials(account, deadlineMs: deadlineMs, again: again, done)
+        }
         isLoggingIn = true
         authenticator.findEntries(of: account.user) { [self] entries in
             guard isConnected else { return }
@@ -182,13 +204,19 @@ package final class ClientIdentity {
         }
     }
 
-    private func verifyCredentials(_ account: DatabaseAccount, deadlineMs: Int, again: @escaping () -> Void, _ done: @escaping Done) {
+    private func verifyCredentials(
+        _ account: DatabaseAccount,
+        deadlineMs: Int,
+        again: @escaping () -> Void,
+        _ done: @escaping Done
+    ) {
         isLoggingIn = true
         node.callOnNodeLoop { [logins = authenticator.loginService, clientNumber, host, hasFailedLogin] in
             logins.logIn(clientNumber, as: account, from: host, hasFailed: hasFailedLogin, done: $0)
         } done: { [self] (result: Result<DatabaseError?, PoolError>) in
             guard isConnected else { return }
-            if case .failure(.databaseDown) = result, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) {
+            if case .failure(.databaseDown) = result, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs)
+            {
                 return scheduleRetry(again)
             }
             isLoggingIn = false
@@ -205,7 +233,9 @@ package final class ClientIdentity {
     private func rejectLogin(_ user: String, _ done: @escaping Done) {
         hasFailedLogin = true
         auditFailedLogin(of: user)
-        node.loop.after(milliseconds: Self.wrongPasswordDelayMs) { [self] in if isConnected { done(ReplyError(.auth, "user or password is wrong")) } }
+        node.loop.after(milliseconds: Self.wrongPasswordDelayMs) { [self] in
+            if isConnected { done(ReplyError(.auth, "user or password is wrong")) }
+        }
     }
 
     // MARK: Logins on a gateway
@@ -213,7 +243,9 @@ package final class ClientIdentity {
     package func loginAtMasterBegan() { isLoggingIn = true }
 
     /// - Parameter user: nil if the cluster has no accounts.
-    package func loginAtMasterSucceeded(user: String?) { recordLogin(as: user.map { DatabaseAccount(user: $0, password: "", host: remoteAddress) }) }
+    package func loginAtMasterSucceeded(user: String?) {
+        recordLogin(as: user.map { DatabaseAccount(user: $0, password: "", host: remoteAddress) })
+    }
 
     package func loginAtMasterFailed() {
         isLoggingIn = false
@@ -246,16 +278,25 @@ package final class ClientIdentity {
 
     private func logIn(name user: String, _ options: LoginOptions, _ relay: any LoginRelay, _ done: @escaping Done) {
         let isSystemRoot = relay.isNodeSystemUser && geteuid() == 0
-        let account = DatabaseAccount(user: user, password: "", host: isSystemRoot ? remoteAddress : loginHost(for: user), options: options)
+        let account = DatabaseAccount(
+            user: user,
+            password: "",
+            host: isSystemRoot ? remoteAddress : loginHost(for: user),
+            options: options
+        )
         func usesCache() -> Bool {
-            guard let cached = authenticator.cachedLogin(account, relay.nativePasswordResponse, negotiatedTLS) else { return false }
+            guard let cached = authenticator.cachedLogin(account, relay.nativePasswordResponse, negotiatedTLS) else {
+                return false
+            }
             recordLogin(as: cached.with(LoginOptions()))
             return true
         }
         isLoggedIn = false
         if !hasFailedLogin, authenticator.clientSlots.maySkipRateLimiter, usesCache() { return done(nil) }
         isLoggingIn = true
-        node.callOnNodeLoop { [logins = authenticator.loginService, clientNumber, host, hasFailedLogin] (begin: @escaping NodeView.Reply<Bool>) in
+        node.callOnNodeLoop {
+            [logins = authenticator.loginService, clientNumber, host, hasFailedLogin]
+            (begin: @escaping NodeView.Reply<Bool>) in
             logins.awaitLoginTurn(clientNumber, from: host, hasFailed: hasFailedLogin) { begin(true) }
         } done: { [self] _ in
             guard isConnected else { return }
@@ -265,19 +306,28 @@ package final class ClientIdentity {
         }
     }
 
-    private func runChallengeLogin(_ account: DatabaseAccount, _ relay: any LoginRelay, deadlineMs: Int, _ done: @escaping Done) {
+    private func runChallengeLogin(
+        _ account: DatabaseAccount,
+        _ relay: any LoginRelay,
+        deadlineMs: Int,
+        _ done: @escaping Done
+    ) {
         authenticator.completeCredentials(account, relay.nativePasswordResponse, negotiatedTLS) { [self] completed in
             guard isConnected else { return }
             // The system's root user gets `root@localhost`, unless it has given the password of another root account.
             var completed = completed
-            if completed.passwordHash != nil { completed.clientHost = loginHost(for: account.user) ?? completed.clientHost }
+            if completed.passwordHash != nil {
+                completed.clientHost = loginHost(for: account.user) ?? completed.clientHost
+            }
             authenticator.logInToDatabase(completed, relay) { [self] hasBegun in
                 if !hasBegun { auditFailedLogin(of: account.user) }
                 peer?.close()
             } done: { [self] result in
                 // A client answers only one round of challenges.
                 let isRepeatable = !relay.hasForwardedChallenge || node.facts.notReadyError != nil
-                if case .failure(.databaseDown) = result, isRepeatable, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) {
+                if case .failure(.databaseDown) = result, isRepeatable, node.facts.hasServedClients,
+                    mayWaitForDatabase(until: deadlineMs)
+                {
                     return scheduleRetry { [self] in runChallengeLogin(account, relay, deadlineMs: deadlineMs, done) }
                 }
                 challengeEnded(result, user: account.user, done)
@@ -296,7 +346,8 @@ package final class ClientIdentity {
 
     private func challengeEnded(_ result: Result<VerifiedLogin, PoolError>, user: String, _ done: @escaping Done) {
         let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
-        // Count the failure even if the client has disconnected: it may have learned from a second challenge that the password was wrong.
+        // Count the failure even if the client has disconnected: it may have learned from a second challenge that the
+        // password was wrong.
         if isWrong {
             authenticator.clientSlots.recordWrongPassword()
             auditFailedLogin(of: user)
@@ -306,7 +357,9 @@ package final class ClientIdentity {
         } done: { [self] _ in
             isLoggingIn = false
             guard isConnected else {
-                if case .success(let login) = result, let connection = login.connection { authenticator.pool.discard(connection) }
+                if case .success(let login) = result, let connection = login.connection {
+                    authenticator.pool.discard(connection)
+                }
                 return
             }
             switch result.flatMap(admit) {
@@ -329,10 +382,23 @@ package final class ClientIdentity {
 }
 
 extension ReplyError {
-    package static let unexpectedPassword: ReplyError = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
+    package static let unexpectedPassword: ReplyError = ReplyError(
+        .auth,
+        "this node asks for no password (authentication is \"none\"); leave it out"
+    )
     package static let authRequired = ReplyError(.authRequired, "log in first: .auth <user> <password>")
     package static let loginTimedOut = ReplyError(
-        .idleTimeout, "no login was received within \(Authenticator.loginTimeoutMs) ms; connect again, and send .auth <user> <password> first")
+        .idleTimeout,
+        """
+        no login was received within \(Authenticator.loginTimeoutMs) ms; connect again, and send .auth <user> \
+        <password> first
+        """
+    )
     package static let loginConnectionLost = ReplyError(
-        .connectionLost, "the connection to this node's database is gone, and this account's login can't be repeated by the node; connect again")
+        .connectionLost,
+        """
+        the connection to this node's database is gone, and this account's login can't be repeated by the node; \
+        connect again
+        """
+    )
 }

@@ -2,7 +2,8 @@ package import EventLoop
 import MariaDBConnector
 import Synchronization
 
-/// Counts the connected clients of all event loops. Clients that have not logged in are evicted when connection slots run out.
+/// Counts the connected clients of all event loops. Clients that have not logged in are evicted when connection slots
+/// run out.
 package final class ClientSlots: Sendable {
     /// A client that has not logged in.
     package struct AnonymousClient: Sendable {
@@ -67,14 +68,17 @@ package final class ClientSlots: Sendable {
 
     package func nextClientNumber() -> UInt64 { lastClientNumber.wrappingAdd(1, ordering: .relaxed).newValue }
 
-    /// Takes a slot. If the client's address then has more than `anonymousPerHostMax` anonymous connections, the oldest is evicted.
+    /// Takes a slot. If the client's address then has more than `anonymousPerHostMax` anonymous connections, the oldest
+    /// is evicted.
     package func acquireSlot(_ anonymous: AnonymousClient?, anonymousPerHostMax: Int) {
         let evicted = state.withLock { state -> AnonymousClient? in
             state.usedSlotCount += 1
             guard let anonymous else { return nil }
             state.add(anonymous)
             // All clients of a Unix socket have the same, unknown address.
-            guard anonymous.host.hasIPAddress, state.anonymousCountByHost[anonymous.host, default: 0] > anonymousPerHostMax else { return nil }
+            guard anonymous.host.hasIPAddress,
+                state.anonymousCountByHost[anonymous.host, default: 0] > anonymousPerHostMax
+            else { return nil }
             return state.removeFirst { $0.host == anonymous.host }
         }
         evicted?.evictForHostLimit()
@@ -90,7 +94,9 @@ package final class ClientSlots: Sendable {
         }
     }
 
-    func recordLogin(_ session: UInt64) { state.withLock { state in _ = state.removeFirst { $0.clientNumber == session } } }
+    func recordLogin(_ session: UInt64) {
+        state.withLock { state in _ = state.removeFirst { $0.clientNumber == session } }
+    }
 
     /// Returns false if the account has no room for another session.
     func beginSession(within limit: ConnectionLimit) -> Bool {
@@ -102,7 +108,9 @@ package final class ClientSlots: Sendable {
     }
 
     func endSession(of account: String) {
-        state.withLock { $0.sessionCountByAccount[account] = $0.sessionCountByAccount[account].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        state.withLock {
+            $0.sessionCountByAccount[account] = $0.sessionCountByAccount[account].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
     }
 
     /// Removes and returns the client that has been anonymous for longest.
@@ -110,12 +118,19 @@ package final class ClientSlots: Sendable {
 
     // MARK: Connections without a slot
 
-    /// How many connections without a slot each loop may hold while it waits for their first line, which shows whether they come from nodes.
-    package var unidentifiedPerLoopMax: Int { max(1, min(Self.unidentifiedTotalMax, DescriptorReserve.reservedCount / 2) / loopCount) }
+    /// How many connections without a slot each loop may hold while it waits for their first line, which shows whether
+    /// they come from nodes.
+    package var unidentifiedPerLoopMax: Int {
+        max(1, min(Self.unidentifiedTotalMax, DescriptorReserve.reservedCount / 2) / loopCount)
+    }
 
-    /// Counts an accepted connection until its event loop picks it up. Returns false if too many are pending and the descriptor is reserved.
+    /// Counts an accepted connection until its event loop picks it up. Returns false if too many are pending and the
+    /// descriptor is reserved.
     package func beginHandoff(_ descriptor: Int32) -> Bool {
-        guard handoffCount.load(ordering: .relaxed) < Self.unidentifiedTotalMax || !DescriptorReserve.isReserved(descriptor) else { return false }
+        guard
+            handoffCount.load(ordering: .relaxed) < Self.unidentifiedTotalMax
+                || !DescriptorReserve.isReserved(descriptor)
+        else { return false }
         handoffCount.wrappingAdd(1, ordering: .relaxed)
         return true
     }
@@ -127,5 +142,7 @@ package final class ClientSlots: Sendable {
     func recordWrongPassword() { lastWrongPasswordMs.store(EventLoop.nowMs(), ordering: .relaxed) }
 
     /// Whether a cached login may skip the rate limiter, which it may if no client has sent a wrong password recently.
-    var maySkipRateLimiter: Bool { EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.wrongPasswordCooldownMs }
+    var maySkipRateLimiter: Bool {
+        EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.wrongPasswordCooldownMs
+    }
 }

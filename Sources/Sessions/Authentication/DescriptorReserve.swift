@@ -4,7 +4,8 @@ package import SystemIO
 
 /// The file descriptors that are reserved for the node's peer links, database connections and files.
 ///
-/// The kernel allocates the lowest free number. Clients never keep one of the highest numbers, so those remain available to the node.
+/// The kernel allocates the lowest free number. Clients never keep one of the highest numbers, so those remain
+/// available to the node.
 package enum DescriptorReserve {
     package static var reservedCount: Int { reservedCount(of: processLimit) }
 

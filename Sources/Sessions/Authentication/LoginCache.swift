@@ -1,7 +1,7 @@
 import MariaDBConnector
 
-/// Caches successful logins by account, client address and password, because many applications connect for every page view.
-/// Any account change invalidates the cache. A change that bypasses this node is noticed within a second.
+/// Caches successful logins by account, client address and password, because many applications connect for every page
+/// view. Any account change invalidates the cache. A change that bypasses this node is noticed within a second.
 struct LoginCache {
     private struct Entry {
         let privilegeGeneration: UInt64

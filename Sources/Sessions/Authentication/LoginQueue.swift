@@ -25,7 +25,13 @@ package import NodeLogging
     private var timer: TimerID?
     private var lastWarningMs = Int.min / 2
 
-    package init(_ loop: EventLoop, _ log: NodeLog, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration, clientBudget: PoolBudget) {
+    package init(
+        _ loop: EventLoop,
+        _ log: NodeLog,
+        _ rights: PrivilegeWatch,
+        _ age: PrivilegeGeneration,
+        clientBudget: PoolBudget
+    ) {
         self.loop = loop
         self.log = log
         self.privilegeWatch = rights
@@ -36,8 +42,8 @@ package import NodeLogging
     package func setDatabaseTarget(_ target: DatabaseTarget?) { pool.use(target) }
     package func closePool() { pool.close() }
 
-    /// Runs a short statement with a fresh login of the account, so that its current privileges apply. If `account` is nil, it uses a
-    /// pooled connection of the shared client account. `done` receives the server's error, if any.
+    /// Runs a short statement with a fresh login of the account, so that its current privileges apply. If `account` is
+    /// nil, it uses a pooled connection of the shared client account. `done` receives the server's error, if any.
     package func query(_ question: String, as account: DatabaseAccount?, done: @escaping Done) {
         if let account { return pool.authenticate(account, asking: question) { done($0) } }
         _ = pool.acquire(account: nil) { [pool] result in
@@ -52,8 +58,15 @@ package import NodeLogging
         }
     }
 
-    /// Checks the password with a fresh database login. `hasFailed` is true if this connection has tried a wrong password before.
-    package func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping Done) {
+    /// Checks the password with a fresh database login. `hasFailed` is true if this connection has tried a wrong
+    /// password before.
+    package func logIn(
+        _ session: UInt64,
+        as account: DatabaseAccount,
+        from host: PeerHost,
+        hasFailed: Bool,
+        done: @escaping Done
+    ) {
         awaitLoginTurn(session, from: host, hasFailed: hasFailed) { [self] in
             pool.authenticate(account) { [self] result in
                 let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
@@ -66,7 +79,12 @@ package import NodeLogging
         }
     }
 
-    package func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void) {
+    package func awaitLoginTurn(
+        _ session: UInt64,
+        from host: PeerHost,
+        hasFailed: Bool,
+        mayBegin: @escaping @LoopActor () -> Void
+    ) {
         waitingLogins[session] = Login(host: host, begin: mayBegin)
         beginLogins(rateLimiter.enqueue(session, from: host, hasFailed: hasFailed, nowMs: EventLoop.nowMs()))
     }
@@ -108,9 +126,13 @@ package import NodeLogging
     }
 
     private func warnAboutGuessing(_ wrong: Int, _ host: PeerHost) {
-        guard wrong >= LoginRateLimiter.guessingThreshold, EventLoop.nowMs() - lastWarningMs >= Self.warningIntervalMs else { return }
+        guard wrong >= LoginRateLimiter.guessingThreshold, EventLoop.nowMs() - lastWarningMs >= Self.warningIntervalMs
+        else { return }
         lastWarningMs = EventLoop.nowMs()
-        log.warning("possible password guessing; rate-limiting logins from this address", ["from": "\(host)", "wrong": "\(wrong)"])
+        log.warning(
+            "possible password guessing; rate-limiting logins from this address",
+            ["from": "\(host)", "wrong": "\(wrong)"]
+        )
     }
 
     /// A summary of the addresses that are guessing passwords, for `.status`.

@@ -2,8 +2,9 @@ import EventLoop
 
 /// Rate-limits wrong passwords by client address, however many connections the address has.
 ///
-/// Each login adds `costPerLoginMs` to its address's debt, which passing time pays off. A correct password is refunded, so a host with many valid
-/// clients is not slowed down. Logins wait while the debt is at `debtMaxMs`. A connection's first login has priority over retries.
+/// Each login adds `costPerLoginMs` to its address's debt, which passing time pays off. A correct password is refunded,
+/// so a host with many valid clients is not slowed down. Logins wait while the debt is at `debtMaxMs`. A connection's
+/// first login has priority over retries.
 struct LoginRateLimiter {
     static let costPerLoginMs = 100
     static let debtMaxMs = 1000
@@ -24,14 +25,17 @@ struct LoginRateLimiter {
         var hasWaitingLogins: Bool { !waitingFirstAttempts.isEmpty || !waitingRetries.isEmpty }
 
         func isIdle(_ nowMs: Int) -> Bool {
-            !hasWaitingLogins && debtPaidAtMs <= nowMs && (wrongPasswordCount == 0 || lastWrongPasswordMs < nowMs - failureRetentionMs)
+            !hasWaitingLogins && debtPaidAtMs <= nowMs
+                && (wrongPasswordCount == 0 || lastWrongPasswordMs < nowMs - failureRetentionMs)
         }
 
         mutating func admitLogins(_ nowMs: Int) -> [UInt64] {
             var going: [UInt64] = []
             while hasWaitingLogins, max(debtPaidAtMs, nowMs) + costPerLoginMs <= nowMs + debtMaxMs {
                 debtPaidAtMs = max(debtPaidAtMs, nowMs) + costPerLoginMs
-                going.append(waitingFirstAttempts.isEmpty ? waitingRetries.removeFirst() : waitingFirstAttempts.removeFirst())
+                going.append(
+                    waitingFirstAttempts.isEmpty ? waitingRetries.removeFirst() : waitingFirstAttempts.removeFirst()
+                )
             }
             return going
         }
@@ -53,7 +57,9 @@ struct LoginRateLimiter {
     /// Dequeues and returns the waiting logins that may proceed now.
     mutating func admitWaitingLogins(nowMs: Int) -> [UInt64] {
         var going: [UInt64] = []
-        for host in waitingHosts { if let visitor = addressStates[host] { going += admitLogins(on: host, visitor, nowMs) } }
+        for host in waitingHosts {
+            if let visitor = addressStates[host] { going += admitLogins(on: host, visitor, nowMs) }
+        }
         return going
     }
 
@@ -69,7 +75,8 @@ struct LoginRateLimiter {
     mutating func recordResult(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int {
         var visitor = addressStates[host] ?? AddressState(debtPaidAtMs: nowMs)
         if isWrong {
-            visitor.wrongPasswordCount = visitor.lastWrongPasswordMs < nowMs - Self.failureRetentionMs ? 1 : visitor.wrongPasswordCount + 1
+            visitor.wrongPasswordCount =
+                visitor.lastWrongPasswordMs < nowMs - Self.failureRetentionMs ? 1 : visitor.wrongPasswordCount + 1
             visitor.lastWrongPasswordMs = nowMs
         } else {
             visitor.debtPaidAtMs -= Self.costPerLoginMs
@@ -88,14 +95,17 @@ struct LoginRateLimiter {
         addressStates = addressStates.filter { !$0.value.isIdle(nowMs) }
         guard addressStates.count >= Self.hostsMax else { return }
         // Evict the addresses whose last wrong password is oldest.
-        let rest = addressStates.filter { !$0.value.hasWaitingLogins }.sorted { $0.value.lastWrongPasswordMs < $1.value.lastWrongPasswordMs }
+        let rest = addressStates.filter { !$0.value.hasWaitingLogins }.sorted {
+            $0.value.lastWrongPasswordMs < $1.value.lastWrongPasswordMs
+        }
         for visitor in rest.prefix(Self.hostsMax / 10) { addressStates[visitor.key] = nil }
     }
 
     /// Returns the addresses that are guessing passwords, sorted by most failures first.
     func guessingAddresses(nowMs: Int) -> [(host: PeerHost, wrong: Int)] {
         addressStates.filter {
-            $0.value.wrongPasswordCount >= Self.guessingThreshold && $0.value.lastWrongPasswordMs >= nowMs - Self.failureRetentionMs
+            $0.value.wrongPasswordCount >= Self.guessingThreshold
+                && $0.value.lastWrongPasswordMs >= nowMs - Self.failureRetentionMs
         }
         .map { (host: $0.key, wrong: $0.value.wrongPasswordCount) }.sorted { $0.wrong > $1.wrong }
     }

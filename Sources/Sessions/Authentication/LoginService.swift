@@ -7,10 +7,23 @@ package import MariaDBConnector
     typealias Done = @LoopActor (Result<DatabaseError?, PoolError>) -> Void
 
     /// Checks an account's password. `hasFailed` is true if this connection has tried a wrong password before.
-    func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping Done)
-    /// Calls `mayBegin` when the rate limiter allows a login from the address. The caller must then call `loginEnded` or `cachedLoginUsed`.
-    func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void)
-    /// Reports a login's result to the rate limiter. Unless the password was wrong, `done` waits for a check for privilege changes.
+    func logIn(
+        _ session: UInt64,
+        as account: DatabaseAccount,
+        from host: PeerHost,
+        hasFailed: Bool,
+        done: @escaping Done
+    )
+    /// Calls `mayBegin` when the rate limiter allows a login from the address. The caller must then call `loginEnded`
+    /// or `cachedLoginUsed`.
+    func awaitLoginTurn(
+        _ session: UInt64,
+        from host: PeerHost,
+        hasFailed: Bool,
+        mayBegin: @escaping @LoopActor () -> Void
+    )
+    /// Reports a login's result to the rate limiter. Unless the password was wrong, `done` waits for a check for
+    /// privilege changes.
     func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void)
     /// Calls `done` once the latest change of an account has reached its sessions.
     func checkPrivileges(done: @escaping @LoopActor () -> Void)

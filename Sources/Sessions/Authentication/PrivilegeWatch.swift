@@ -1,14 +1,17 @@
 package import EventLoop
 package import MariaDBConnector
 
-/// Detects privilege changes that make pooled connections outdated. MariaDB binds global privileges and roles to a connection when it is
-/// opened, and database privileges when the database is selected.
+/// Detects privilege changes that make pooled connections outdated. MariaDB binds global privileges and roles to a
+/// connection when it is opened, and database privileges when the database is selected.
 ///
-/// Every privilege change reaches the grant tables, whether it comes through this node, by replication, or from root on the socket. The node
-/// therefore compares their checksums once a second, and after each login so that the new session gets the current privileges.
-/// After a change, it reads the accounts that have connections, in order to find those that the change concerns.
+/// Every privilege change reaches the grant tables, whether it comes through this node, by replication, or from root on
+/// the socket. The node therefore compares their checksums once a second, and after each login so that the new session
+/// gets the current privileges. After a change, it reads the accounts that have connections, in order to find those
+/// that the change concerns.
 @LoopActor package final class PrivilegeWatch {
-    private static let grantTables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
+    private static let grantTables = [
+        "global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv",
+    ]
     private static let checksumQuery = "CHECKSUM TABLE " + grantTables.map { "mysql." + $0 }.joined(separator: ", ")
     /// Direct changes to the grant tables take effect only at FLUSH PRIVILEGES.
     private static let flushCountQuery = "SHOW GLOBAL STATUS LIKE 'Com_flush'"
@@ -27,7 +30,8 @@ package import MariaDBConnector
     private var hasCheckTimedOut = false
     private var currentCheckWaiters: [@LoopActor () -> Void] = []
     private var nextCheckWaiters: [@LoopActor () -> Void] = []
-    /// Set after a change. The server counts a FLUSH when it begins, so connections opened just after the check may still get old privileges.
+    /// Set after a change. The server counts a FLUSH when it begins, so connections opened just after the check may
+    /// still get old privileges.
     private var invalidatesAtNextTick = false
     private var readsAccountsAgain: Bool = false
     package private(set) var changeCount = 0
@@ -71,7 +75,8 @@ package import MariaDBConnector
         let reader: AccountReader = AccountReader(connection: connection)
         // A new account is read before the checksums, which then show whether it may have changed since its login.
         var found: [(WatchedAccount, AccountDefinition)] = await reader.read(
-            privilegeGeneration.watchedAccounts.filter { definitions[ObjectIdentifier($0)] == nil })
+            privilegeGeneration.watchedAccounts.filter { definitions[ObjectIdentifier($0)] == nil }
+        )
         let flushes: [[String?]] = (try? await connection.result(of: Self.flushCountQuery))?.rows ?? []
         let new: [[String?]]? = (try? await connection.result(of: Self.checksumQuery)).map { flushes + $0.rows }
         let hasChanged: Bool = new == nil || new != lastChecksums

@@ -1,8 +1,9 @@
 import EventLoop
 import MariaDBConnector
 
-/// Limits concurrent logins in which the database challenges the client directly. Each holds a pooled connection until the client responds, so slow
-/// clients could exhaust the pool. A client that keeps other logins waiting is disconnected.
+/// Limits concurrent logins in which the database challenges the client directly. Each holds a pooled connection until
+/// the client responds, so slow clients could exhaust the pool. A client that keeps other logins waiting is
+/// disconnected.
 final class RelayedLogins {
     private struct Login {
         let relay: any LoginRelay
@@ -27,8 +28,14 @@ final class RelayedLogins {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Queues a login, and calls `begin` when a slot is free. The caller must then call `releaseSlot`. `evict` must disconnect the client.
-    func enqueue(_ relay: any LoginRelay, slotsMax: Int, begin: @escaping () -> Void, evict: @escaping (_ hasBegun: Bool) -> Void) {
+    /// Queues a login, and calls `begin` when a slot is free. The caller must then call `releaseSlot`. `evict` must
+    /// disconnect the client.
+    func enqueue(
+        _ relay: any LoginRelay,
+        slotsMax: Int,
+        begin: @escaping () -> Void,
+        evict: @escaping (_ hasBegun: Bool) -> Void
+    ) {
         self.slotsMax = max(1, slotsMax)
         if waitingLogins.count == Self.waitingLoginsMax { waitingLogins.removeFirst().evict(false) }
         waitingLogins.append(Login(relay: relay, begin: begin, evict: evict))
@@ -47,7 +54,9 @@ final class RelayedLogins {
             runningLogins.append(next)
             next.begin()
         }
-        if !waitingLogins.isEmpty, timer == nil { timer = loop.after(milliseconds: Self.timeoutCheckIntervalMs) { self.evictTimedOutLogins() } }
+        if !waitingLogins.isEmpty, timer == nil {
+            timer = loop.after(milliseconds: Self.timeoutCheckIntervalMs) { self.evictTimedOutLogins() }
+        }
     }
 
     private func evictTimedOutLogins() {

@@ -2,9 +2,11 @@ import Digests
 import MariaDBConnector
 import MySQLProtocol
 
-/// The login of a user who has no account. The server refuses such a user in the way of some account, whose plugin the driver may lack.
+/// The login of a user who has no account. The server refuses such a user in the way of some account, whose plugin the
+/// driver may lack.
 ///
-/// The client therefore answers one challenge of the node's, as it would for a wrong password, and the node answers the server.
+/// The client therefore answers one challenge of the node's, as it would for a wrong password, and the node answers the
+/// server.
 final class UnknownUserLogin: LoginRelay {
     /// ER_ACCESS_DENIED_NO_PASSWORD_ERROR
     private static let deniedWithoutPasswordNumber: UInt32 = 1698
@@ -21,7 +23,10 @@ final class UnknownUserLogin: LoginRelay {
 
     /// The database still sees the login, so that its log and its counters have it.
     static func run(
-        _ account: DatabaseAccount, _ client: any LoginRelay, _ pool: ConnectionPool, done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
+        _ account: DatabaseAccount,
+        _ client: any LoginRelay,
+        _ pool: ConnectionPool,
+        done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
     ) {
         let login: UnknownUserLogin = UnknownUserLogin(client)
         let salt: [UInt8] = LoginProofs.salt(fromSeed: (try? Digests.randomBytes(Greeting.saltBytes)) ?? [])

@@ -1,6 +1,7 @@
 import MySQLProtocol
 
-/// A client's prepared statement. Its text is stored, so that it can be prepared again on whichever connection executes it.
+/// A client's prepared statement. Its text is stored, so that it can be prepared again on whichever connection executes
+/// it.
 final class ClientStatement {
     let id: UInt32
     let sql: [UInt8]
@@ -11,7 +12,8 @@ final class ClientStatement {
     var lastSentColumns: [ColumnDefinition] = []
     /// The parameter types that the client last sent.
     private var parameterTypes: [UInt8] = []
-    /// The payload of an execution that arrived before the parameter count was known. Its types have not been parsed yet.
+    /// The payload of an execution that arrived before the parameter count was known. Its types have not been parsed
+    /// yet.
     private var unparsedExecution: [UInt8]?
     private(set) var longData: [StatementValues.LongData] = []
     private(set) var longDataBytes = 0
@@ -29,13 +31,16 @@ final class ClientStatement {
     /// Whether the last execution requested a cursor.
     private(set) var hasCursor = false
 
-    /// Returns the values of a COM_STMT_EXECUTE. Parameter types are always included, because each execution may use a different connection.
+    /// Returns the values of a COM_STMT_EXECUTE. Parameter types are always included, because each execution may use a
+    /// different connection.
     func executionValues(_ payload: UnsafeRawBufferPointer) -> StatementValues {
         defer { discardLongData() }
         hasCursor = (payload.first ?? 0) & 1 != 0
         var bytes: [UInt8]
         if let count = prepared?.parameters.count {
-            if let unparsed = unparsedExecution.take() { unparsed.withUnsafeBytes { _ = insertingParameterTypes($0, count) } }
+            if let unparsed = unparsedExecution.take() {
+                unparsed.withUnsafeBytes { _ = insertingParameterTypes($0, count) }
+            }
             bytes = insertingParameterTypes(payload, count)
         } else {
             bytes = [UInt8](payload)
@@ -44,16 +49,27 @@ final class ClientStatement {
         // Servers support only the read-only cursor type.
         if (payload.first ?? 0) > 1 { bytes[0] &= 1 }
         return StatementValues(
-            .one, payload: bytes, long: longData, database: prepared?.database, cursor: hasCursor ? id : nil,
-            parsingSettings: prepared?.parsingSettings)
+            .one,
+            payload: bytes,
+            long: longData,
+            database: prepared?.database,
+            cursor: hasCursor ? id : nil,
+            parsingSettings: prepared?.parsingSettings
+        )
     }
 
     func bulkValues(_ payload: [UInt8]) -> StatementValues {
         discardLongData()
-        return StatementValues(.bulk, payload: payload, database: prepared?.database, parsingSettings: prepared?.parsingSettings)
+        return StatementValues(
+            .bulk,
+            payload: payload,
+            database: prepared?.database,
+            parsingSettings: prepared?.parsingSettings
+        )
     }
 
-    /// Inserts the saved types if the payload has none. Payload layout: header, NULL bitmap, "types follow" flag, types, values.
+    /// Inserts the saved types if the payload has none. Payload layout: header, NULL bitmap, "types follow" flag,
+    /// types, values.
     private func insertingParameterTypes(_ payload: UnsafeRawBufferPointer, _ count: Int) -> [UInt8] {
         let flag = Self.executeHeaderBytes + (count + 7) / 8
         guard count > 0, flag < payload.count else { return [UInt8](payload) }

@@ -2,7 +2,8 @@ import Digests
 import EventLoop
 import MySQLProtocol
 
-/// The compression layer that carries the protocol's packets. A frame's header has its length and its uncompressed length (0 if not compressed).
+/// The compression layer that carries the protocol's packets. A frame's header has its length and its uncompressed
+/// length (0 if not compressed).
 ///
 /// Source: https://mariadb.com/kb/en/0-packet/#compressed-packet
 final class CompressedStream: IterationEndWork {
@@ -18,7 +19,8 @@ final class CompressedStream: IterationEndWork {
 
     // MARK: From the client
 
-    /// Calls `body` with the content of each complete frame. Returns false if the stream is corrupt or inflates to more than `bytesMax`.
+    /// Calls `body` with the content of each complete frame. Returns false if the stream is corrupt or inflates to more
+    /// than `bytesMax`.
     func decompress(_ bytes: UnsafeRawBufferPointer, bytesMax: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
         inputBuffer.append(contentsOf: bytes)
         var start = 0
@@ -76,7 +78,8 @@ final class CompressedStream: IterationEndWork {
                 PacketWriter.appendHeader(bytes: packed?.count ?? piece.count, sequence: &sequence, into: &out)
                 let whole = packed == nil ? 0 : piece.count
                 out.append(contentsOf: [
-                    UInt8(truncatingIfNeeded: whole), UInt8(truncatingIfNeeded: whole >> 8), UInt8(truncatingIfNeeded: whole >> 16),
+                    UInt8(truncatingIfNeeded: whole), UInt8(truncatingIfNeeded: whole >> 8),
+                    UInt8(truncatingIfNeeded: whole >> 16),
                 ])
                 out.append(contentsOf: packed ?? piece)
             }

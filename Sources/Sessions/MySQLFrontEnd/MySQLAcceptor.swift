@@ -25,12 +25,17 @@ package struct MySQLAcceptor {
 
     /// A gateway learns the values of the greeting from its first master.
     private func serveOnceAdmitted(_ descriptor: Int32, untilMs deadlineMs: Int) {
-        guard !service.environment.hasGatewaySlot, !service.environment.isStopping, !DescriptorReserve.isReserved(descriptor) else {
+        guard !service.environment.hasGatewaySlot, !service.environment.isStopping,
+            !DescriptorReserve.isReserved(descriptor)
+        else {
             return serve(descriptor, onMasterPort: true)
         }
         let node: NodeFacts = service.environment.node
         guard node.hasServedClients, EventLoop.nowMs() < deadlineMs, service.hasRoomToWait else {
-            return rejectConnection(Channel(service.environment.loop, descriptor), .noMasterForLogin(node.noMasterReason))
+            return rejectConnection(
+                Channel(service.environment.loop, descriptor),
+                .noMasterForLogin(node.noMasterReason)
+            )
         }
         service.waitingConnectionCount += 1
         service.environment.loop.after(milliseconds: Self.admissionPollMs) {
@@ -64,7 +69,9 @@ package struct MySQLAcceptor {
     /// Sends an error instead of the greeting, and closes the connection.
     private func rejectConnection(_ channel: Channel, _ error: ReplyError) {
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
-        if !service.environment.disconnects(insteadOf: error) { channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0)) }
+        if !service.environment.disconnects(insteadOf: error) {
+            channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0))
+        }
         channel.closeWhenSent()
     }
 }

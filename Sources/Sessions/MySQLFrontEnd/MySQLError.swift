@@ -1,7 +1,8 @@
 import ClusterModel
 import MySQLProtocol
 
-/// An error in MariaDB's wire format. The node's own errors are given MariaDB error numbers to which drivers and pools react correctly.
+/// An error in MariaDB's wire format. The node's own errors are given MariaDB error numbers to which drivers and pools
+/// react correctly.
 struct MySQLError {
     let packet: ERRPacket
     /// Whether the connection is closed after the error, so that the client reconnects, possibly to another node.
@@ -15,15 +16,18 @@ struct MySQLError {
         case .node(let word):
             let kind = error.isRolledBack ? .deadlock : Kind(word)
             packet = ERRPacket(
-                code: kind.number, state: kind.sqlState,
-                message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBackMessage : error.messageText)")
+                code: kind.number,
+                state: kind.sqlState,
+                message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBackMessage : error.messageText)"
+            )
             endsConnection = kind == .connectionKilled
         }
     }
 
     /// ER_ACCOUNT_HAS_BEEN_LOCKED
     private static let lockedAccountNumber: UInt16 = 4151
-    private static let rolledBackMessage = "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
+    private static let rolledBackMessage =
+        "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
 
     /// The MariaDB errors that a node's errors map to, chosen by how clients react to them.
     enum Kind: CaseIterable {
@@ -89,9 +93,12 @@ struct MySQLError {
         init(_ word: ProtocolErrorCode) {
             switch word {
             case .idGone: self = .deadlock
-            case .masterUnreachable, .notReady, .poolExhausted, .staleRead, .waitTimeout, .idOpen: self = .lockWaitTimeout
-            // The statement's outcome is unknown, or this node cannot serve. Disconnecting makes the client start afresh, possibly on another node.
-            case .connectionLost, .noQuorum, .databaseDown, .removed, .shuttingDown, .idleTimeout: self = .connectionKilled
+            case .masterUnreachable, .notReady, .poolExhausted, .staleRead, .waitTimeout, .idOpen:
+                self = .lockWaitTimeout
+            // The statement's outcome is unknown, or this node cannot serve. Disconnecting makes the client start
+            // afresh, possibly on another node.
+            case .connectionLost, .noQuorum, .databaseDown, .removed, .shuttingDown, .idleTimeout:
+                self = .connectionKilled
             case .dropRefused, .databaseRefused, .adminRefused, .nodeOwned, .filesRefused: self = .accessDenied
             case .notRepeatable, .dynamicRefused: self = .notSupported
             case .multiRefused, .unknownStatement, .unknownCommand, .badRequest: self = .parseError

@@ -63,10 +63,14 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     func sendGreeting() {
         replies.session = session
         let greeting = Greeting(
-            serverVersion: service.environment.serverVersion, connectionID: session.connectionID, salt: salts[0],
+            serverVersion: service.environment.serverVersion,
+            connectionID: session.connectionID,
+            salt: salts[0],
             capabilities: service.environment.sharedState.encryption.offersClientTLS
                 ? ServerCapabilities.capabilities.union(.tls) : ServerCapabilities.capabilities,
-            collation: service.environment.handshakeDefaults.collation, status: service.environment.handshakeDefaults.status)
+            collation: service.environment.handshakeDefaults.collation,
+            status: service.environment.handshakeDefaults.status
+        )
         replies.send(greeting.payload, sequence: 0)
         guard channel.isOpen else { return replies.session = nil }
         loginTimer = service.environment.loop.after(milliseconds: Authenticator.loginTimeoutMs) { [self] in
@@ -85,8 +89,16 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         let isInStep = replies.hasNoPendingReplies
         packetReader.payloadBytesMax = service.environment.packetBytesMax
         if let compression = replies.compression {
-            guard compression.decompress(bytes, bytesMax: service.environment.availableRequestBytes, { packetReader.append($0) }) else {
-                service.environment.log.warning("disconnected a client whose compressed requests are corrupt or exceed limits.allRequestBytes")
+            guard
+                compression.decompress(
+                    bytes,
+                    bytesMax: service.environment.availableRequestBytes,
+                    { packetReader.append($0) }
+                )
+            else {
+                service.environment.log.warning(
+                    "disconnected a client whose compressed requests are corrupt or exceed limits.allRequestBytes"
+                )
                 return channel.close()
             }
         } else {
@@ -103,9 +115,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     /// Handles the usual case without buffering: the bytes are one statement, and the client has all earlier replies.
     private func beginLoneStatement(_ bytes: UnsafeRawBufferPointer) -> Bool {
-        guard replies.hasNoPendingReplies, replies.compression == nil, packetReader.isEmpty, queuedRequests.isEmpty, longDataBytes == 0,
-            case nil = deferredCommand, let payload = Packet.leadingPayload(in: bytes), Packet.headerBytes + payload.count == bytes.count,
-            ClientCommand.runsStatement(code: payload[0]),
+        guard replies.hasNoPendingReplies, replies.compression == nil, packetReader.isEmpty, queuedRequests.isEmpty,
+            longDataBytes == 0, case nil = deferredCommand, let payload = Packet.leadingPayload(in: bytes),
+            Packet.headerBytes + payload.count == bytes.count, ClientCommand.runsStatement(code: payload[0]),
             session.canBeginAtOnce(bytes: payload.count)
         else { return false }
         replySequence = bytes[Packet.headerBytes - 1] &+ 1
@@ -126,7 +138,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         if channel.isOpen { channel.closeWhenPeerIsGone() }
     }
 
-    func outputDrained() { if case .streamingBinlog(let feed) = state { feed.drained() } else { session.sendBufferDrained() } }
+    func outputDrained() {
+        if case .streamingBinlog(let feed) = state { feed.drained() } else { session.sendBufferDrained() }
+    }
     func channelClosed(_ end: ChannelCloseReason) {
         if case .loggingIn(let handshake) = state { handshake.abort() }
         if case .streamingBinlog(let feed) = state { feed.close() }
@@ -165,7 +179,11 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             }
             do throws(PacketError) {
                 let capabilities = replies.capabilities
-                guard let (command, sequence) = try packetReader.next({ (ClientCommand(payload: $0, capabilities: capabilities), $1) }) else {
+                guard
+                    let (command, sequence) = try packetReader.next({
+                        (ClientCommand(payload: $0, capabilities: capabilities), $1)
+                    })
+                else {
                     return nil
                 }
                 replySequence = sequence &+ 1
@@ -191,7 +209,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         session.beginAtOnce(sql, form)
     }
 
-    private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
+    private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) {
+        enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind))
+    }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
         enqueue(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
     }
@@ -208,7 +228,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             }
             submit(sql, .text, ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
         case .enterDatabase(let name): enqueue(.sql(SQLText.useStatement(name)))
-        case .listFields(let table, let pattern): enqueue(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fieldList))
+        case .listFields(let table, let pattern):
+            enqueue(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fieldList))
         case .refresh(let what): enqueueFlush(what)
         case .statistics: enqueue(ServerCapabilities.statisticsQuery, .bareString)
         case .listProcesses: enqueue("SHOW PROCESSLIST")
@@ -219,12 +240,15 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .resetConnection: resetSession()
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
-        case .execute(let id, _) where mustAwaitPreparation(of: id), .executeBulk(let id, _) where mustAwaitPreparation(of: id):
+        case .execute(let id, _) where mustAwaitPreparation(of: id),
+            .executeBulk(let id, _) where mustAwaitPreparation(of: id):
             deferredCommand = command
         case .execute(let id, let payload): execute(id, "EXECUTE") { payload.withUnsafeBytes($0.executionValues) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { $0.bulkValues(payload) }
         case .sendLongData(let id, let parameter, let bytes):
-            guard let statement = statements[id], statement.longDataBytes <= service.environment.packetBytesMax else { return }
+            guard let statement = statements[id], statement.longDataBytes <= service.environment.packetBytesMax else {
+                return
+            }
             longDataBytes += bytes.count
             statement.appendLongData(bytes, to: parameter)
         case .closeStatement(let id):
@@ -238,7 +262,10 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             enqueue(statement.hasCursor ? .closeCursor(statement.id) : .command(.ping), .okPacket)
         case .fetch(let id, let rows):
             guard let statement = statements[id] else { return refuseUnknownStatement(id, "FETCH") }
-            enqueue(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyEncoding(kind: .fetchedRows))
+            enqueue(
+                .statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))),
+                ReplyEncoding(kind: .fetchedRows)
+            )
         case .registerReplica(let command, let serverID):
             replicaRegistration = (command, serverID)
             enqueue(.command(.ping), .okPacket)
@@ -270,9 +297,12 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     // MARK: Replicas
 
-    /// Answers a replica's setup queries. The variables that it sets are saved for the connection that will stream the binlog.
+    /// Answers a replica's setup queries. The variables that it sets are saved for the connection that will stream the
+    /// binlog.
     private func answerReplicaSetupQuery(_ sql: [UInt8]) -> Bool {
-        guard replies.hasNoPendingReplies, queuedRequests.isEmpty, let answer = replicaVariables.answer(to: sql) else { return false }
+        guard replies.hasNoPendingReplies, queuedRequests.isEmpty, let answer = replicaVariables.answer(to: sql) else {
+            return false
+        }
         replies.expectReply(.result)
         switch answer {
         case .ok: replies.ended(ResultEnd())
@@ -283,10 +313,18 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     private func startBinlogStream(_ dump: [UInt8]) {
         guard replies.hasNoPendingReplies,
-            let feed = ReplicaFeed(channel, session, replicaVariables, registration: replicaRegistration?.command, dump: dump)
+            let feed = ReplicaFeed(
+                channel,
+                session,
+                replicaVariables,
+                registration: replicaRegistration?.command,
+                dump: dump
+            )
         else {
             let advice =
-                session.isRemote ? "on the master port of a slave, or through a gateway; connect to mysql.listen of a node" : "now; try again shortly"
+                session.isRemote
+                ? "on the master port of a slave, or through a gateway; connect to mysql.listen of a node"
+                : "now; try again shortly"
             return refuse(1236, "HY000", "this node's binlog can't be read \(advice)")
         }
         state = .streamingBinlog(feed)
@@ -298,14 +336,23 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func prepare(_ sql: [UInt8]) {
         let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
         guard !statements.isFull else {
-            return refuse(1461, "42000", "Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))")
+            return refuse(
+                1461,
+                "42000",
+                """
+                Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))
+                """
+            )
         }
         enqueue(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
     }
 
-    /// Whether a request in between may change the database or the settings of the statement's preparation, which only its reply tells.
+    /// Whether a request in between may change the database or the settings of the statement's preparation, which only
+    /// its reply tells.
     private func mustAwaitPreparation(of id: UInt32) -> Bool {
-        guard !replies.hasNoPendingReplies, let statement = statements[id], statement.prepared == nil else { return false }
+        guard !replies.hasNoPendingReplies, let statement = statements[id], statement.prepared == nil else {
+            return false
+        }
         return statement !== lastQueuedStatement
     }
 
@@ -315,13 +362,20 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         guard statement.longDataBytes == 0 || statement.longDataBytes <= service.environment.packetBytesMax else {
             statement.discardLongData()
             return refuse(
-                1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
+                1105,
+                "HY000",
+                """
+                Parameter of prepared statement which is set through mysql_send_long_data() is longer than \
+                'max_long_data_size' bytes
+                """
             )
         }
         let values: StatementValues = readValues(statement)
         submit(
-            statement.sql, .execution(values),
-            ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: statement.isCall))
+            statement.sql,
+            .execution(values),
+            ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: statement.isCall)
+        )
     }
 
     func closeStatements() {
@@ -336,8 +390,11 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     // MARK: Control
 
     func requestAtEndOfInput() -> ClientRequest? { nil }
-    var unreadBytes: Int { packetReader.allocatedBytes + longDataBytes + (replies.compression?.bufferedInputBytes ?? 0) }
-    /// Discards a partly received request. The client gets an error and is disconnected, because it cannot tell which request was dropped.
+    var unreadBytes: Int {
+        packetReader.allocatedBytes + longDataBytes + (replies.compression?.bufferedInputBytes ?? 0)
+    }
+    /// Discards a partly received request. The client gets an error and is disconnected, because it cannot tell which
+    /// request was dropped.
     func dropIncompleteRequest() -> Bool {
         guard case .serving = state else { return false }
         state = .closing
@@ -348,7 +405,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         replies.expectReply(last)
         return true
     }
-    func perform(_ command: Command) { session.answer(ReplyError(.badRequest, "this command is not available over this protocol")) }
+    func perform(_ command: Command) {
+        session.answer(ReplyError(.badRequest, "this command is not available over this protocol"))
+    }
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
     var host: PeerHost { PeerHost(of: channel.descriptor) }

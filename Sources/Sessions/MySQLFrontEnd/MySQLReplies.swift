@@ -5,7 +5,8 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
 
-/// Encodes replies as MariaDB packets. Rows pass through unchanged; all other packets are encoded for the client's capabilities.
+/// Encodes replies as MariaDB packets. Rows pass through unchanged; all other packets are encoded for the client's
+/// capabilities.
 final class MySQLReplies: ReplySink {
     private let channel: Channel
     private let environment: SessionEnvironment
@@ -23,8 +24,8 @@ final class MySQLReplies: ReplySink {
     private var needsColumnsEOF = false
     /// Whether further rows can be sent directly, because no other packet must precede them.
     private var sendsRowsDirectly = false
-    /// The EOF packet before the first row must flag a procedure's OUT parameters. That flag arrives only at the result's end, so the row waits.
-    /// It is empty if no row waits.
+    /// The EOF packet before the first row must flag a procedure's OUT parameters. That flag arrives only at the
+    /// result's end, so the row waits. It is empty if no row waits.
     private var heldFirstRow: [UInt8] = []
     /// Whether the client has received only part of a row.
     private var isWithinRow = false
@@ -32,7 +33,8 @@ final class MySQLReplies: ReplySink {
     private var firstValue: [UInt8] = []
     /// The latest status flags, such as whether a transaction is open.
     private var status: ServerStatus = .autocommit
-    /// The source of the replies' status flags. The front end clears it when the connection closes, which breaks the reference cycle.
+    /// The source of the replies' status flags. The front end clears it when the connection closes, which breaks the
+    /// reference cycle.
     var session: ClientSession?
     /// The session state changes that wait for the next packet that can carry them.
     private var unsentStateChanges: [UInt8] = []
@@ -47,7 +49,9 @@ final class MySQLReplies: ReplySink {
     /// Set after the login, if the client requested compression.
     private(set) var compression: CompressedStream?
 
-    private func write(_ fill: (inout [UInt8]) -> Void) { if let compression { compression.write(fill) } else { channel.write(fill) } }
+    private func write(_ fill: (inout [UInt8]) -> Void) {
+        if let compression { compression.write(fill) } else { channel.write(fill) }
+    }
 
     func closeWhenSent() {
         compression?.flush()
@@ -59,7 +63,9 @@ final class MySQLReplies: ReplySink {
     var writtenBytes: UInt64 { channel.totalBytesWritten }
 
     /// Queues the encoding for the next request's reply.
-    func expectReply(_ shape: ReplyEncoding) { if hasNoPendingReplies { encoding = shape } else { laterEncodings.append(shape) } }
+    func expectReply(_ shape: ReplyEncoding) {
+        if hasNoPendingReplies { encoding = shape } else { laterEncodings.append(shape) }
+    }
     private(set) var hasNoPendingReplies: Bool = true
 
     // MARK: Packets
@@ -92,10 +98,14 @@ final class MySQLReplies: ReplySink {
 
     func send(_ payload: [UInt8]) { payload.withUnsafeBytes { send($0) } }
 
-    private func send(_ payload: UnsafeRawBufferPointer) { write { PacketWriter.frame(payload, sequence: &sequence, into: &$0) } }
+    private func send(_ payload: UnsafeRawBufferPointer) {
+        write { PacketWriter.frame(payload, sequence: &sequence, into: &$0) }
+    }
 
     /// Sends the payload that `fill` appends to its argument.
-    private func send(_ fill: (inout [UInt8]) -> Void) { write { PacketWriter.frame(sequence: &sequence, into: &$0, fill) } }
+    private func send(_ fill: (inout [UInt8]) -> Void) {
+        write { PacketWriter.frame(sequence: &sequence, into: &$0, fill) }
+    }
 
     /// Sends a packet of the login phase, which belongs to no request.
     func send(_ payload: [UInt8], sequence: UInt8) {
@@ -105,7 +115,8 @@ final class MySQLReplies: ReplySink {
 
     private var usesExtendedMetadata: Bool { capabilities.contains(.extendedMetadata) }
 
-    /// Sends the EOF packet between columns and rows, if the client needs one. It is not sent with the columns, because a cursor's reply has one EOF.
+    /// Sends the EOF packet between columns and rows, if the client needs one. It is not sent with the columns, because
+    /// a cursor's reply has one EOF.
     private func endColumns(warnings: UInt64 = 0) {
         guard needsColumnsEOF else { return }
         needsColumnsEOF = false
@@ -125,12 +136,16 @@ final class MySQLReplies: ReplySink {
     }
 
     private func sendOK(_ end: ResultEnd, first: UInt8 = 0) {
-        // An info field that starts with 1 is the TLS certificate proof. The client reads it to the end of the packet, so nothing may follow.
+        // An info field that starts with 1 is the TLS certificate proof. The client reads it to the end of the packet,
+        // so nothing may follow.
         let isProof = end.infoMessage.first == 1
         var changes: [UInt8] = []
         if !isProof, !unsentStateChanges.isEmpty || !end.sessionTrackingData.isEmpty {
             if capabilities.contains(.sessionTracking) {
-                changes = sessionTracking.trackedChanges(of: unsentStateChanges + end.sessionTrackingData, status: status)
+                changes = sessionTracking.trackedChanges(
+                    of: unsentStateChanges + end.sessionTrackingData,
+                    status: status
+                )
             }
             unsentStateChanges = []
         }
@@ -152,8 +167,11 @@ final class MySQLReplies: ReplySink {
         guard let shape = beginReply() else { return }
         isInResultSet = true
         sendsRowsDirectly = false
-        // Update the status now, because the EOF packet after the columns may be sent before the database reports its status flags.
-        if !capabilities.contains(.deprecateEOF) { status = status(at: ResultEnd()).union(status.intersection(.moreResults)) }
+        // Update the status now, because the EOF packet after the columns may be sent before the database reports its
+        // status flags.
+        if !capabilities.contains(.deprecateEOF) {
+            status = status(at: ResultEnd()).union(status.intersection(.moreResults))
+        }
         switch shape.kind {
         case .result, .preparation, .fetchedRows: break
         case .noReply, .okPacket, .eofPacket, .bareString: return
@@ -175,15 +193,22 @@ final class MySQLReplies: ReplySink {
         guard let shape = encoding else { return }
         switch shape.kind {
         case .result, .fetchedRows:
-            if needsColumnsEOF, heldFirstRow.isEmpty, row.payload.count < Self.heldBytesMax { return heldFirstRow.append(bytes: row.payload) }
+            if needsColumnsEOF, heldFirstRow.isEmpty, row.payload.count < Self.heldBytesMax {
+                return heldFirstRow.append(bytes: row.payload)
+            }
             if needsColumnsEOF { endColumns() }
             _ = beginReply()
             sendsRowsDirectly = true
             send(row.payload)
         case .fieldList:
             _ = beginReply()
-            if let column = ColumnDefinition.fieldListPayload(row.payload, isExtended: usesExtendedMetadata) { send(column) }
-        case .bareString: if firstValue.isEmpty { row.forEachField { if firstValue.isEmpty, let field = $0 { firstValue = [UInt8](field) } } }
+            if let column = ColumnDefinition.fieldListPayload(row.payload, isExtended: usesExtendedMetadata) {
+                send(column)
+            }
+        case .bareString:
+            if firstValue.isEmpty {
+                row.forEachField { if firstValue.isEmpty, let field = $0 { firstValue = [UInt8](field) } }
+            }
         case .preparation, .noReply, .okPacket, .eofPacket: break
         }
     }
@@ -249,10 +274,13 @@ final class MySQLReplies: ReplySink {
         self.sequence = sequence &+ 1
     }
 
-    /// Returns the status flags for a reply. If no database sent flags, the transaction's read-only flag is kept from the previous reply.
+    /// Returns the status flags for a reply. If no database sent flags, the transaction's read-only flag is kept from
+    /// the previous reply.
     private func status(at end: ResultEnd) -> ServerStatus {
         var new = (session?.statusFlags(reported: end.status) ?? []).subtracting([.sessionChanged, .moreResults])
-        if end.status == nil, new.contains(.inTransaction) { new.formUnion(status.intersection(.inReadOnlyTransaction)) }
+        if end.status == nil, new.contains(.inTransaction) {
+            new.formUnion(status.intersection(.inReadOnlyTransaction))
+        }
         return new.union(end.hasMoreResults ? .moreResults : [])
     }
 
@@ -316,7 +344,8 @@ final class MySQLReplies: ReplySink {
         if told.endsConnection || shape?.closesOnError ?? false { closeWhenSent() }
     }
 
-    /// Answers SHOW WARNINGS or SHOW ERRORS after one of the node's own errors, which the database does not know. Returns false otherwise.
+    /// Answers SHOW WARNINGS or SHOW ERRORS after one of the node's own errors, which the database does not know.
+    /// Returns false otherwise.
     func answerWarningsQuery(to sql: [UInt8]) -> Bool {
         guard let lastNodeError, hasNoPendingReplies, !sql.dropLast().contains(UInt8(ascii: ";")),
             ["SHOW WARNINGS", "SHOW ERRORS"].contains(SQLText.firstWords(2, of: sql))

@@ -4,9 +4,11 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
 
-/// Streams the binlog to a MariaDB replica or change data capture client. It never sends a transaction that a failover could roll back.
+/// Streams the binlog to a MariaDB replica or change data capture client. It never sends a transaction that a failover
+/// could roll back.
 ///
-/// The database serves the dump, and checks the client's privileges. If its binlog begins too late, the node's own files come first.
+/// The database serves the dump, and checks the client's privileges. If its binlog begins too late, the node's own
+/// files come first.
 final class ReplicaFeed: BinlogRelayOwner {
     /// ER_MASTER_FATAL_ERROR_READING_BINLOG
     private static let missingLogErrorNumber: UInt32 = 1236
@@ -22,7 +24,13 @@ final class ReplicaFeed: BinlogRelayOwner {
     private var hasRelayed = false
     private var sequence: UInt8 = 1
 
-    init?(_ channel: Channel, _ session: ClientSession, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8]) {
+    init?(
+        _ channel: Channel,
+        _ session: ClientSession,
+        _ variables: ReplicaVariables,
+        registration: [UInt8]?,
+        dump: [UInt8]
+    ) {
         guard let target = session.binlogTarget else { return nil }
         self.channel = channel
         self.session = session
@@ -39,7 +47,9 @@ final class ReplicaFeed: BinlogRelayOwner {
         relay = BinlogRelay(channel.loop, target, variables, registration: registration, dump: dump, for: self)
     }
 
-    func mayBegin(_ transaction: GTID) -> Bool { session.maySendToReplica(transaction) { [weak self] in self?.relay?.resume() } }
+    func mayBegin(_ transaction: GTID) -> Bool {
+        session.maySendToReplica(transaction) { [weak self] in self?.relay?.resume() }
+    }
 
     func receiveRelayedChunk(_ piece: PayloadChunk) -> Bool {
         if !hasRelayed, let error = ERRPacket(payload: piece.bytes) {
@@ -49,7 +59,9 @@ final class ReplicaFeed: BinlogRelayOwner {
         }
         hasRelayed = true
         channel.write { out in
-            if let bytes = piece.packetBytes { PacketWriter.appendHeader(bytes: bytes, sequence: &sequence, into: &out) }
+            if let bytes = piece.packetBytes {
+                PacketWriter.appendHeader(bytes: bytes, sequence: &sequence, into: &out)
+            }
             out.append(contentsOf: piece.bytes)
         }
         return !channel.isOutputFull
@@ -61,19 +73,36 @@ final class ReplicaFeed: BinlogRelayOwner {
     }
 
     func relayEnded(_ error: DatabaseError?) {
-        guard error?.number == Self.missingLogErrorNumber, !hasRelayed, let position = variables.startPosition else { return end(error?.reply) }
-        session.findRetainedEvents(after: position) { [weak self] in if let events = $0 { self?.send(events) } else { self?.end(error?.reply) } }
+        guard error?.number == Self.missingLogErrorNumber, !hasRelayed, let position = variables.startPosition else {
+            return end(error?.reply)
+        }
+        session.findRetainedEvents(after: position) { [weak self] in
+            if let events = $0 { self?.send(events) } else { self?.end(error?.reply) }
+        }
     }
 
     private func send(_ events: RetainedEvents) {
         guard channel.isOpen else { return }
         // The dump's flags follow the command byte and the file offset.
-        retainedDump = RetainedDump(channel.loop, events, sendsAnnotations: dump.count > 5 && dump[5] & 0x02 != 0) { [unowned self] payloads in
-            channel.write { out in for payload in payloads { payload.withUnsafeBytes { PacketWriter.frame($0, sequence: &sequence, into: &out) } } }
+        retainedDump = RetainedDump(channel.loop, events, sendsAnnotations: dump.count > 5 && dump[5] & 0x02 != 0) {
+            [unowned self] payloads in
+            channel.write { out in
+                for payload in payloads {
+                    payload.withUnsafeBytes { PacketWriter.frame($0, sequence: &sequence, into: &out) }
+                }
+            }
             return channel.isOpen && !channel.isOutputFull
         } ended: { [unowned self] problem in
             retainedDump = nil
-            if let problem { return end(ReplyError(number: 1236, state: "HY000", message: Array("the node's log can't be read: \(problem)".utf8))) }
+            if let problem {
+                return end(
+                    ReplyError(
+                        number: 1236,
+                        state: "HY000",
+                        message: Array("the node's log can't be read: \(problem)".utf8)
+                    )
+                )
+            }
             variables.startPosition = events.end
             startRelay()
         }

@@ -1,7 +1,8 @@
 /// How the reply to one request is written.
 struct ReplyEncoding {
     enum Kind {
-        /// The database's result, unchanged. For one of the node's own commands, the reply's fields are sent as one row.
+        /// The database's result, unchanged. For one of the node's own commands, the reply's fields are sent as one
+        /// row.
         case result
         /// The request is an internal step of a client command, and a later step sends the reply.
         case noReply
@@ -23,7 +24,8 @@ struct ReplyEncoding {
     var firstSequence: UInt8 = 1
     /// The prepared statement that is executed, whose columns the client may have cached.
     var statement: ClientStatement?
-    /// Whether the client requested a cursor. The server's status flag is not enough, because a routine's open cursor sets it too.
+    /// Whether the client requested a cursor. The server's status flag is not enough, because a routine's open cursor
+    /// sets it too.
     var hasCursor = false
     /// Whether the statement is a CALL, in which every result set is followed by another result.
     var isCall = false
@@ -40,7 +42,9 @@ struct ReplyEncoding {
         return shape
     }
 
-    static func isCall(_ sql: [UInt8]) -> Bool { sql.prefix(4).elementsEqual([0x43, 0x41, 0x4c, 0x4c]) { $0 & 0xdf == $1 } }
+    static func isCall(_ sql: [UInt8]) -> Bool {
+        sql.prefix(4).elementsEqual([0x43, 0x41, 0x4c, 0x4c]) { $0 & 0xdf == $1 }
+    }
 
     static var result: ReplyEncoding { ReplyEncoding(kind: .result) }
     static var noReply: ReplyEncoding { ReplyEncoding(kind: .noReply) }

@@ -4,7 +4,8 @@ import EventLoop
 import MySQLProtocol
 import SessionRuntime
 
-/// Turns the events of one of the node's own log files into the payloads of a binlog dump. It stops when it is released.
+/// Turns the events of one of the node's own log files into the payloads of a binlog dump. It stops when it is
+/// released.
 final class RetainedDump {
     private static let readQueue: DispatchQueue = DispatchQueue(label: "ddbnode.retained-dump")
     /// The offset of the length in an event's header.
@@ -22,8 +23,13 @@ final class RetainedDump {
     /// - Parameters:
     ///   - send: returns false to pause until `resume()`.
     ///   - ended: receives the reason for a failure, or nil at the end of the file.
-    init(_ loop: EventLoop, _ events: RetainedEvents, sendsAnnotations: Bool, send: @escaping ([[UInt8]]) -> Bool, ended: @escaping (String?) -> Void)
-    {
+    init(
+        _ loop: EventLoop,
+        _ events: RetainedEvents,
+        sendsAnnotations: Bool,
+        send: @escaping ([[UInt8]]) -> Bool,
+        ended: @escaping (String?) -> Void
+    ) {
         self.loop = loop
         self.events = events
         self.sendsAnnotations = sendsAnnotations
@@ -60,7 +66,8 @@ final class RetainedDump {
             case .send: result += [heldAnnotation.take(), payload].compactMap { $0 }
             case .hold: heldAnnotation = sendsAnnotations ? payload : nil
             case .drop: heldAnnotation = nil
-            case .neutralize: result.append(payload.withUnsafeBytes { DumpFilter.neutralized($0) { Digests.crc32(0, $0) } })
+            case .neutralize:
+                result.append(payload.withUnsafeBytes { DumpFilter.neutralized($0) { Digests.crc32(0, $0) } })
             }
         }
         return result

@@ -11,7 +11,10 @@ extension SessionEnvironment {
     func disconnects(insteadOf error: ReplyError) -> Bool {
         guard settings.failover.whenUnavailable == .disconnect, case .node(let code) = error.code else { return false }
         let hasMaster: Bool = node.masterAddress != nil && node.notReadyError == nil
-        guard error.isRolledBack ? !hasMaster : [.masterUnreachable, .notReady].contains(code) || MySQLError(error).endsConnection else {
+        guard
+            error.isRolledBack
+                ? !hasMaster : [.masterUnreachable, .notReady].contains(code) || MySQLError(error).endsConnection
+        else {
             return false
         }
         log.notice("a client was disconnected, because no master could serve it", ["why": error.codeAndMessage])

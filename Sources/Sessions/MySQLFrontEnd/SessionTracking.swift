@@ -21,13 +21,18 @@ struct SessionTracking {
         return settings.rewrittenSQL
     }
 
-    /// Filters the server's session state changes down to those that the client tracks. Input and output have the OK packet's format.
+    /// Filters the server's session state changes down to those that the client tracks. Input and output have the OK
+    /// packet's format.
     func trackedChanges(of told: [UInt8], status: ServerStatus) -> [UInt8] {
         var wanted: [UInt8] = []
         told.withUnsafeBytes { bytes in
             var reader = PayloadReader(bytes)
-            while !reader.unreadBytes.isEmpty, let kind = try? reader.integer(UInt8.self), let entry = try? reader.lengthEncodedString() {
-                let part = kind == SessionChange.Kind.systemVariables ? trackedVariableChanges(entry, status) : isTracked(kind) ? [UInt8](entry) : []
+            while !reader.unreadBytes.isEmpty, let kind = try? reader.integer(UInt8.self),
+                let entry = try? reader.lengthEncodedString()
+            {
+                let part =
+                    kind == SessionChange.Kind.systemVariables
+                    ? trackedVariableChanges(entry, status) : isTracked(kind) ? [UInt8](entry) : []
                 guard !part.isEmpty else { continue }
                 wanted.append(kind)
                 wanted.append(lengthEncoded: part)
@@ -47,10 +52,15 @@ struct SessionTracking {
     private func trackedVariableChanges(_ entry: UnsafeRawBufferPointer, _ status: ServerStatus) -> [UInt8] {
         var reader = PayloadReader(entry)
         var wanted = [UInt8]()
-        while !reader.unreadBytes.isEmpty, let name = try? reader.lengthEncodedString(), let value = try? reader.lengthEncodedString() {
-            // MariaDB 11.8 reports a change of `autocommit` to the node under this name. See `TrackingSettings.trackedVariables`.
+        while !reader.unreadBytes.isEmpty, let name = try? reader.lengthEncodedString(),
+            let value = try? reader.lengthEncodedString()
+        {
+            // MariaDB 11.8 reports a change of `autocommit` to the node under this name. See
+            // `TrackingSettings.trackedVariables`.
             if name.elementsEqual("unique_checks".utf8), isTracked("autocommit"), !isTracked("unique_checks") {
-                for text in ["autocommit", status.contains(.autocommit) ? "ON" : "OFF"] { wanted.append(lengthEncoded: Array(text.utf8)) }
+                for text in ["autocommit", status.contains(.autocommit) ? "ON" : "OFF"] {
+                    wanted.append(lengthEncoded: Array(text.utf8))
+                }
             }
             guard isTracked(String(decoding: name, as: UTF8.self)) else { continue }
             wanted.append(lengthEncoded: [UInt8](name))

@@ -19,15 +19,18 @@ package struct Execution {
     var commitID: TransactionID?
     /// For execution on the master: whether the statement may be sent again if its reply is lost.
     var isIdempotent = false
-    /// For execution on the master: whether the client gives up its only named lock, so that it no longer depends on that lock.
+    /// For execution on the master: whether the client gives up its only named lock, so that it no longer depends on
+    /// that lock.
     package internal(set) var releasesLastLock: Bool = false
     var consistency = ReadConsistency.session
 }
 
 package enum ExecutionOutcome: Equatable {
-    /// The client has received a success reply. `fields` holds the values of that reply if the request was a dot command.
+    /// The client has received a success reply. `fields` holds the values of that reply if the request was a dot
+    /// command.
     case succeeded(insertID: UInt64 = 0, fields: [ReplyField] = [])
-    /// The client has an error reply. A local executor gives no code if the database ran the statement and raised the error.
+    /// The client has an error reply. A local executor gives no code if the database ran the statement and raised the
+    /// error.
     case failed(ReplyError.Code?)
     /// The statement had no effect, and the client has no reply yet.
     case rejected(ReplyError)
@@ -35,8 +38,10 @@ package enum ExecutionOutcome: Equatable {
     case masterUnreachable(String)
     /// The session's state on the master was lost before the statement, which did not run.
     case stateLost
-    /// The connection broke after the statement was sent, so its effect is unknown. A local executor reports this only for a query.
+    /// The connection broke after the statement was sent, so its effect is unknown. A local executor reports this only
+    /// for a query.
     case connectionLost
-    /// The connection broke after sending a COMMIT or an autocommit write that has an ID. `lostOtherState`: more than the transaction was lost.
+    /// The connection broke after sending a COMMIT or an autocommit write that has an ID. `lostOtherState`: more than
+    /// the transaction was lost.
     indirect case commitInDoubt(TransactionID, lostOtherState: Bool, autocommit: LostWrite? = nil)
 }

@@ -2,7 +2,8 @@ package import ClusterModel
 
 /// How recent the data of a session's reads must be.
 package struct ReadPolicy {
-    /// The master confirmed its leadership at `position`. This covers the requests up to `lastRequestNumber`, which had arrived before.
+    /// The master confirmed its leadership at `position`. This covers the requests up to `lastRequestNumber`, which had
+    /// arrived before.
     private struct LeadershipConfirmation {
         let position: Position
         let lastRequestNumber: UInt64
@@ -14,7 +15,11 @@ package struct ReadPolicy {
     private var confirmation: LeadershipConfirmation?
 
     mutating func recordConfirmation(_ position: Position, lastRequest: UInt64, roleChanges: Int) {
-        confirmation = LeadershipConfirmation(position: position, lastRequestNumber: lastRequest, roleChangeCount: roleChanges)
+        confirmation = LeadershipConfirmation(
+            position: position,
+            lastRequestNumber: lastRequest,
+            roleChangeCount: roleChanges
+        )
     }
 
     /// Returns the position that a read must see, or nil if the master must first confirm its leadership.
@@ -23,7 +28,9 @@ package struct ReadPolicy {
         case .local: return .start
         case .session: return lastWrite
         case .linearizable:
-            guard let confirmation, number <= confirmation.lastRequestNumber, roleChanges == confirmation.roleChangeCount else { return nil }
+            guard let confirmation, number <= confirmation.lastRequestNumber,
+                roleChanges == confirmation.roleChangeCount
+            else { return nil }
             return max(confirmation.position, lastWrite)
         }
     }
@@ -32,14 +39,20 @@ package struct ReadPolicy {
         let subject = consistency == .linearizable ? "the position of a linearizable read," : "the acknowledged write"
         return ReplyError(
             .staleRead,
-            "\(subject) \(position) is not applied on this node after \(context.node.readYourWritesWaitMs) ms (it has \(context.appliedPosition)); "
-                + "try again or read on the master")
+            """
+            \(subject) \(position) is not applied on this node after \(context.node.readYourWritesWaitMs) ms (it has \
+            \(context.appliedPosition)); try again or read on the master
+            """
+        )
     }
 
     /// Returns an error if data of this age exceeds `maxStalenessMs`. An unknown age exceeds any limit.
     func stalenessError(_ stalenessMs: Int?) -> ReplyError? {
         guard let limit = maxStalenessMs, stalenessMs ?? .max > limit else { return nil }
         let reason = stalenessMs.map { "its data may be \($0) ms old" } ?? "it has not heard from its master yet"
-        return ReplyError(.staleRead, "this node can't promise reads at most \(limit) ms old: \(reason); try again, or read on the master")
+        return ReplyError(
+            .staleRead,
+            "this node can't promise reads at most \(limit) ms old: \(reason); try again, or read on the master"
+        )
     }
 }

@@ -27,7 +27,8 @@ package struct SessionContext {
     /// Whether the current statement has returned a result set.
     package var hasResultSet: Bool = false
 
-    package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int) {
+    package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int)
+    {
         self.node = node
         self.connection = connection
         self.appliedPosition = applied

@@ -2,7 +2,8 @@ package import ClusterModel
 package import MySQLProtocol
 import StatementGate
 
-/// Decides what happens to each statement of a session: whether it runs, where, after which wait, and what a failure means.
+/// Decides what happens to each statement of a session: whether it runs, where, after which wait, and what a failure
+/// means.
 ///
 ///     idle ─► classifying ─► (confirming ─► awaitingPosition ─► checkingStaleness) ─► executing ─► idle
 ///                 ▲                                                                     ├─► resolvingCommit ─► idle
@@ -83,7 +84,8 @@ package struct SessionMachine {
         var hasLocalCounts = false
         /// The time at which flow control admits the write, or nil if it has not been asked.
         var admissionAtMs: Int?
-        /// Whether the statement is a read that goes to the master only because this slave lags, or would describe its schema differently.
+        /// Whether the statement is a read that goes to the master only because this slave lags, or would describe its
+        /// schema differently.
         var isDivertedRead = false
         /// Whether the master has failed to run that read.
         var mustReadLocally = false
@@ -121,7 +123,11 @@ package struct SessionMachine {
     ///   - number: the request's number in the client's stream.
     ///   - hasLocalCursor: for a fetch, whether the local connection has that cursor.
     package mutating func statementReceived(
-        _ sql: [UInt8], _ form: StatementForm, number: UInt64, hasLocalCursor: Bool = false, options: RunOptions = RunOptions(),
+        _ sql: [UInt8],
+        _ form: StatementForm,
+        number: UInt64,
+        hasLocalCursor: Bool = false,
+        options: RunOptions = RunOptions(),
         _ context: SessionContext
     ) -> [Action] {
         guard case .idle = phase else { return [] }
@@ -135,7 +141,9 @@ package struct SessionMachine {
     package mutating func backoffEnded(_ context: SessionContext) -> [Action] {
         guard case .backingOff = phase else { return [] }
         // A former master must answer soon, because a slave gives up a forwarded write after an election timeout.
-        if let atMs = request.admissionAtMs, context.nowMs < atMs, context.node.role == .master, killedRequestNumber != request.number {
+        if let atMs = request.admissionAtMs, context.nowMs < atMs, context.node.role == .master,
+            killedRequestNumber != request.number
+        {
             return [.backOff(milliseconds: min(atMs - context.nowMs, Self.admissionPollMs))]
         }
         return attemptStatement(context)
@@ -163,14 +171,22 @@ package struct SessionMachine {
         }
         var context = context
         let carried = state.adoptCarriedVariables(&context.connection)
-        var change = state.adaptToNodeChanges(context.node, &context.connection, before: verdict.statement?.classification ?? Classification())
+        var change = state.adaptToNodeChanges(
+            context.node,
+            &context.connection,
+            before: verdict.statement?.classification ?? Classification()
+        )
         if !carried.isEmpty { change.adjustments = carried + change.adjustments }
         let endsSession: Bool = state.endsWithDatabase && change.error == .localStateLost
-        let actions = endsSession ? reply(.closeConnection) : change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
+        let actions =
+            endsSession
+            ? reply(.closeConnection) : change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
         return change.adjustments.isEmpty ? actions : change.adjustments.map(Action.adjust) + actions
     }
 
-    package mutating func positionConfirmed(_ result: Result<Position, ReplyError>, _ context: SessionContext) -> [Action] {
+    package mutating func positionConfirmed(_ result: Result<Position, ReplyError>, _ context: SessionContext)
+        -> [Action]
+    {
         guard case .confirmingLeadership(let statement, let lastRequest, let roleChanges) = phase else { return [] }
         guard context.node.roleChangeCount == roleChanges else { return retryStatement(context) }
         switch result {
@@ -185,7 +201,9 @@ package struct SessionMachine {
         if case .awaitingGTID(let statement, let wait) = phase {
             return runLocally(Statement(wait.resultQuery(isReached: isReached), statement.classification), context)
         }
-        guard case .awaitingPosition(let statement, let position, let fallback, let roleChanges) = phase else { return [] }
+        guard case .awaitingPosition(let statement, let position, let fallback, let roleChanges) = phase else {
+            return []
+        }
         guard context.node.roleChangeCount == roleChanges else { return retryStatement(context) }
         if isReached { return readIfFresh(statement, context) }
         switch fallback {
@@ -197,7 +215,8 @@ package struct SessionMachine {
         }
     }
 
-    /// - Parameter milliseconds: the greatest possible age of the local data, or nil if the node has not heard from a master yet.
+    /// - Parameter milliseconds: the greatest possible age of the local data, or nil if the node has not heard from a
+    ///   master yet.
     package mutating func stalenessMeasured(_ milliseconds: Int?, _ context: SessionContext) -> [Action] {
         guard case .checkingStaleness(let statement) = phase else { return [] }
         return readPolicy.stalenessError(milliseconds).map { replyWithError($0) } ?? runLocally(statement, context)
@@ -208,8 +227,13 @@ package struct SessionMachine {
         return refuse(statement, current ?? earlier)
     }
 
-    /// Replies with the server's syntax error if it found one, because applications recognize those. Otherwise replies with the gate's error.
-    package mutating func syntaxChecked(serverError: ReplyError?, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    /// Replies with the server's syntax error if it found one, because applications recognize those. Otherwise replies
+    /// with the gate's error.
+    package mutating func syntaxChecked(
+        serverError: ReplyError?,
+        _ outcome: ExecutionOutcome,
+        _ context: SessionContext
+    ) -> [Action] {
         guard case .checkingSyntax(let gateError) = phase else { return [] }
         let code: ReplyError.Code? = if case .failed(let code) = outcome { code } else { nil }
         let adjustments = state.recordLocalFailure(.withoutEffects, refusal: code, role: context.node.role)
@@ -219,11 +243,19 @@ package struct SessionMachine {
     }
 
     /// - Parameter capturedRow: the first row of an execution that `capturesResult`.
-    package mutating func executionEnded(_ outcome: ExecutionOutcome, capturedRow: [String?] = [], _ context: SessionContext) -> [Action] {
+    package mutating func executionEnded(
+        _ outcome: ExecutionOutcome,
+        capturedRow: [String?] = [],
+        _ context: SessionContext
+    ) -> [Action] {
         if case .evaluating(let query, let location, let evaluation, let statement) = phase {
             phase = .executing(query, location)
             if case .succeeded = outcome {
-                (request.sql, request.form) = evaluation.applied(capturedRow, to: statement, mode: context.connection.lexicalMode)
+                (request.sql, request.form) = evaluation.applied(
+                    capturedRow,
+                    to: statement,
+                    mode: context.connection.lexicalMode
+                )
                 request.hasLocalCounts = true
                 return retryStatement(context)
             }
@@ -252,9 +284,13 @@ package struct SessionMachine {
                 return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
             }
             guard commit.autocommit?.hasReachedClient == false else { return replyWithError(.commitRolledBack) }
-            // The first attempt may still be on its way. If the master has not fenced its ID, only sharing that ID keeps both from committing.
+            // The first attempt may still be on its way. If the master has not fenced its ID, only sharing that ID
+            // keeps both from committing.
             let isFenced: Bool = state.forwarding.masterLevel >= .fencedRecovery
-            request.options = RunOptions(isRepetition: true, outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : commit.id)
+            request.options = RunOptions(
+                isRepetition: true,
+                outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : commit.id
+            )
             return context.nowMs < commit.deadlineMs ? retryStatement(context) : replyWithError(.commitRolledBack)
         case .unknown:
             state.recordForwardingLoss(.connectionLost, statement.classification)
@@ -262,7 +298,9 @@ package struct SessionMachine {
         }
     }
 
-    private mutating func replyToRecoveredCommit(_ commit: LostCommit, at position: Position, _ context: SessionContext) -> [Action] {
+    private mutating func replyToRecoveredCommit(_ commit: LostCommit, at position: Position, _ context: SessionContext)
+        -> [Action]
+    {
         guard let write = commit.autocommit else { return replyWithOK(at: position) }
         guard var result = write.result else { return replyWithError(.committedWithoutResult) }
         result.position = position
@@ -278,8 +316,8 @@ package struct SessionMachine {
     package mutating func positionWaitInterrupted() -> [Action] {
         switch phase {
         case .awaitingPosition, .awaitingGTID: replyWithError(.interrupted)
-        case .idle, .classifying, .backingOff, .confirmingLeadership, .checkingStaleness, .explainingUnavailability, .checkingSyntax, .executing,
-            .evaluating, .resolvingCommit, .closed:
+        case .idle, .classifying, .backingOff, .confirmingLeadership, .checkingStaleness, .explainingUnavailability,
+            .checkingSyntax, .executing, .evaluating, .resolvingCommit, .closed:
             []
         }
     }
@@ -290,29 +328,56 @@ package struct SessionMachine {
     }
 
     private mutating func beginRequest(
-        _ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions, receivedAtMs: Int, _ node: NodeConditions
+        _ sql: [UInt8],
+        _ form: StatementForm,
+        number: UInt64,
+        _ options: RunOptions,
+        receivedAtMs: Int,
+        _ node: NodeConditions
     ) {
         request = Request(
-            sql: sql, form: form, number: number, options: options, receivedAtMs: receivedAtMs, masterWaitDeadlineMs: receivedAtMs + node.masterWaitMs
+            sql: sql,
+            form: form,
+            number: number,
+            options: options,
+            receivedAtMs: receivedAtMs,
+            masterWaitDeadlineMs: receivedAtMs + node.masterWaitMs
         )
     }
 
     // MARK: Standing decisions
 
-    /// Returns the decision for the request with this number, if one stands. A statement that it covers need not be passed to this machine.
+    /// Returns the decision for the request with this number, if one stands. A statement that it covers need not be
+    /// passed to this machine.
     package func standingDecision(forRequest number: UInt64, _ node: borrowing NodeConditions) -> StandingDecision? {
         guard case .idle = phase, killedRequestNumber != number else { return nil }
         return StandingDecision(state, readPolicy, node)
     }
 
     /// Forwards a statement whose standing route is the master. `executionEnded` follows.
-    package mutating func forwardByStandingDecision(_ statement: Statement, number: UInt64, _ context: SessionContext) -> Execution {
-        beginRequest(statement.sql, statement.form, number: number, RunOptions(), receivedAtMs: context.nowMs, context.node)
+    package mutating func forwardByStandingDecision(_ statement: Statement, number: UInt64, _ context: SessionContext)
+        -> Execution
+    {
+        beginRequest(
+            statement.sql,
+            statement.form,
+            number: number,
+            RunOptions(),
+            receivedAtMs: context.nowMs,
+            context.node
+        )
         return makeForwardedExecution(statement, context)
     }
 
-    /// Takes over a statement that runs locally by a standing decision, because something unusual has happened. `executionEnded` follows.
-    package mutating func takeOver(_ statement: Statement, number: UInt64, _ options: RunOptions, receivedAtMs: Int, _ node: NodeConditions) {
+    /// Takes over a statement that runs locally by a standing decision, because something unusual has happened.
+    /// `executionEnded` follows.
+    package mutating func takeOver(
+        _ statement: Statement,
+        number: UInt64,
+        _ options: RunOptions,
+        receivedAtMs: Int,
+        _ node: NodeConditions
+    ) {
         guard case .idle = phase else { return }
         beginRequest(statement.sql, statement.form, number: number, options, receivedAtMs: receivedAtMs, node)
         request.mayWrite = statement.classification.writesOrControlsTransaction
@@ -326,7 +391,8 @@ package struct SessionMachine {
         if let refusal = context.node.dataRefusal { return replyWithError(refusal) }
         if case .fieldList = request.form {
             let statement = Statement(request.sql, .withoutEffects, form: .fieldList)
-            let isForMaster = state.forwarding.session.isPinnedToMaster || state.isBoundToMaster && context.node.role == .slave
+            let isForMaster =
+                state.forwarding.session.isPinnedToMaster || state.isBoundToMaster && context.node.role == .slave
             return isForMaster ? forwardToMaster(statement, context) : runConsistentRead(statement, context)
         }
         if context.node.isStopping { return replyWithError(state.isForwarded ? .noLongerMaster : .shuttingDown) }
@@ -335,7 +401,9 @@ package struct SessionMachine {
     }
 
     private mutating func splitRequest() -> [Action] {
-        if let id = request.transactionID { return replyWithError(TransactionIDPlan.refusal(of: id, because: "this is more than one statement")) }
+        if let id = request.transactionID {
+            return replyWithError(TransactionIDPlan.refusal(of: id, because: "this is more than one statement"))
+        }
         let action: Action = .split(request.sql, number: request.number, request.options)
         phase = .idle
         request = Request()
@@ -350,7 +418,8 @@ package struct SessionMachine {
 
     /// Schedules another attempt while the statement waits for a master. Returns nil if it may not wait any longer.
     ///
-    /// A forwarded session waits only during a switchover or after the local database refused it. Otherwise its slave finds the new master.
+    /// A forwarded session waits only during a switchover or after the local database refused it. Otherwise its slave
+    /// finds the new master.
     private mutating func backOff(_ context: SessionContext, wasRefusedLocally: Bool = false) -> [Action]? {
         let node = context.node
         guard context.nowMs < request.masterWaitDeadlineMs, !node.isStopping, node.hasEverBeenReady,
@@ -373,23 +442,38 @@ package struct SessionMachine {
         if let actions = dropTemporaryTables(verdict, context) { return actions }
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
-            if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
+            if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster,
+                let wait = backOff(context)
+            {
+                return wait
+            }
             return state.wantsSyntaxCheck(of: request.sql, request.form, verdict)
                 ? checkSyntax(refusedWith: error, context) : replyWithError(error)
         }
-        guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
+        guard var statement = verdict.statement else {
+            preconditionFailure("the gate refuses a text that it cannot classify")
+        }
         switch verdict.resultInMasterMode {
         case .failure(let error)?: return replyWithError(error)
         case .success(let other)?: if other.classification.isWrite { statement = other }
         case nil: break
         }
         if let query = state.nodeQuery(statement) { return reply(.answerFromNode(query)) }
-        if request.isFirstAttempt, let error = state.checkTransactionID(request.transactionID, statement.classification, role: context.node.role) {
+        if request.isFirstAttempt,
+            let error = state.checkTransactionID(
+                request.transactionID,
+                statement.classification,
+                role: context.node.role
+            )
+        {
             return replyWithError(error)
         }
-        // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused, not run without the ID.
+        // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused,
+        // not run without the ID.
         if isKilled(statement) { return replyWithError(.interrupted) }
-        if !request.hasLocalCounts, state.lacksDiagnostics(for: statement, context) { return replyWithError(.diagnosticsLost) }
+        if !request.hasLocalCounts, state.lacksDiagnostics(for: statement, context) {
+            return replyWithError(.diagnosticsLost)
+        }
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
         let actions = dispatch(statement, context)
         return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
@@ -403,35 +487,59 @@ package struct SessionMachine {
         }
         guard context.node.knowsMaster else { return replyWithError(error) }
         (request.gateError, request.transactionID, request.options) = (error, nil, RunOptions())
-        var execution: Execution = makeForwardedExecution(Statement(request.sql, .withoutEffects, form: .preparation), context)
+        var execution: Execution = makeForwardedExecution(
+            Statement(request.sql, .withoutEffects, form: .preparation),
+            context
+        )
         execution.capturesResult = true
         return [.execute(execution)]
     }
 
-    /// A slave's client may drop its own temporary tables, which are on the master. The master runs the statement as DROP TEMPORARY TABLE,
-    /// which can drop no other table.
+    /// A slave's client may drop its own temporary tables, which are on the master. The master runs the statement as
+    /// DROP TEMPORARY TABLE, which can drop no other table.
     private mutating func dropTemporaryTables(_ verdict: GateVerdict, _ context: SessionContext) -> [Action]? {
-        guard let statement = verdict.statement, let names = statement.classification.droppedTablesRange else { return nil }
+        guard let statement = verdict.statement, let names = statement.classification.droppedTablesRange else {
+            return nil
+        }
         switch context.node.role {
         case .slave:
-            let mayHaveThem = !state.isForwarded && !state.local.inTransaction && state.forwarding.session.pins.mayHaveTemporaryTables
+            let mayHaveThem =
+                !state.isForwarded && !state.local.inTransaction && state.forwarding.session.pins.mayHaveTemporaryTables
             return mayHaveThem ? forwardToMaster(statement, context) : nil
         case .master:
-            guard state.isForwarded, state.local.pins.mayHaveTemporaryTables, let refusal = verdict.refusal else { return nil }
-            request.unknownTableError = ReplyError(.dropRefused, "\(refusal.messageText); this session has no temporary table of that name")
+            guard state.isForwarded, state.local.pins.mayHaveTemporaryTables, let refusal = verdict.refusal else {
+                return nil
+            }
+            request.unknownTableError = ReplyError(
+                .dropRefused,
+                "\(refusal.messageText); this session has no temporary table of that name"
+            )
             request.sql = Array("DROP TEMPORARY TABLE ".utf8) + statement.sql[names]
             return retryStatement(context)
         }
     }
 
     /// A kill does not cancel transaction control statements, because the statements after them depend on their effect.
-    private func isKilled(_ statement: Statement) -> Bool { killedRequestNumber == request.number && statement.classification.transactionVerb == nil }
+    private func isKilled(_ statement: Statement) -> Bool {
+        killedRequestNumber == request.number && statement.classification.transactionVerb == nil
+    }
 
     private mutating func dispatch(_ statement: Statement, _ context: SessionContext) -> [Action] {
         if let target = statement.classification.killTargetRange, !statement.form.isPreparation {
             guard target.isEmpty else { return kill(Array(statement.sql[target]), statement, context) }
-            if state.isDriverClient, let (evaluation, query) = Evaluation.killTarget(statement.sql[target.lowerBound...], form: statement.form) {
-                return evaluate(evaluation, query, onMaster: context.node.role == .slave && state.runsOnMaster, for: statement, context)
+            if state.isDriverClient,
+                let (evaluation, query) = Evaluation.killTarget(
+                    statement.sql[target.lowerBound...],
+                    form: statement.form
+                )
+            {
+                return evaluate(
+                    evaluation,
+                    query,
+                    onMaster: context.node.role == .slave && state.runsOnMaster,
+                    for: statement,
+                    context
+                )
             }
             if state.isBoundToMaster, context.node.role == .slave { return forwardToMaster(statement, context) }
             // Only the session's connection can evaluate a target that is an expression.
@@ -439,20 +547,36 @@ package struct SessionMachine {
             return runLocally(Statement(sql, statement.classification, form: statement.form), context)
         }
         switch StatementRouter(session: state, consistency: readPolicy.consistency, context: context).route(statement) {
-        case .local where context.delaysInserts && statement.classification.rowChange == .insert && request.options.pinnedValues == nil:
+        case .local
+        where context.delaysInserts && statement.classification.rowChange == .insert
+            && request.options.pinnedValues == nil:
             phase = .backingOff
             request.isFirstAttempt = false
             return [.backOff(milliseconds: Self.insertBackoffMs)]
-        case .local where context.isThrottling && needsAdmission(statement), .consistentRead where context.isThrottling && needsAdmission(statement):
+        case .local where context.isThrottling && needsAdmission(statement),
+            .consistentRead where context.isThrottling && needsAdmission(statement):
             phase = .backingOff
             request.isFirstAttempt = false
             return [.awaitAdmission]
         case .local:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
-            guard request.options.followsSlaveRead, context.appliedPosition < context.releasedPosition else { return runLocally(statement, context) }
-            phase = .awaitingPosition(statement, context.releasedPosition, .error, roleChanges: context.node.roleChangeCount)
-            // A user who turns off the wait for a lagging slave must not get errors from this wait, which lasts for one commit.
-            return [.awaitPosition(context.releasedPosition, timeoutMs: max(context.node.readYourWritesWaitMs, Self.releasedCommitWaitMs))]
+            guard request.options.followsSlaveRead, context.appliedPosition < context.releasedPosition else {
+                return runLocally(statement, context)
+            }
+            phase = .awaitingPosition(
+                statement,
+                context.releasedPosition,
+                .error,
+                roleChanges: context.node.roleChangeCount
+            )
+            // A user who turns off the wait for a lagging slave must not get errors from this wait, which lasts for one
+            // commit.
+            return [
+                .awaitPosition(
+                    context.releasedPosition,
+                    timeoutMs: max(context.node.readYourWritesWaitMs, Self.releasedCommitWaitMs)
+                )
+            ]
         case .consistentRead:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
             return runConsistentRead(statement, context)
@@ -467,9 +591,12 @@ package struct SessionMachine {
             state.abandonLocalTransaction()
             return [.adjust(.suspendLocalConnection)] + retryStatement(context)
         case .outOfSnapshot:
-            guard let position = state.abandonSnapshot() else { return [.adjust(.suspendLocalConnection)] + loseSnapshot(statement) }
+            guard let position = state.abandonSnapshot() else {
+                return [.adjust(.suspendLocalConnection)] + loseSnapshot(statement)
+            }
             request.movesSnapshot = true
-            return [.adjust(.suspendLocalConnection)] + forwardToMaster(statement, after: [.beginSnapshot(position)], context)
+            return [.adjust(.suspendLocalConnection)]
+                + forwardToMaster(statement, after: [.beginSnapshot(position)], context)
         case .afterSwitchover: return backOff(context) ?? refuse(statement, .switchoverInProgress)
         case .afterPosition(let wait):
             phase = .awaitingGTID(statement, wait)
@@ -484,12 +611,20 @@ package struct SessionMachine {
         }
     }
 
-    /// Reads the counts locally, and writes them into the text. That reaches only the start of a compound statement, so any other read is refused.
+    /// Reads the counts locally, and writes them into the text. That reaches only the start of a compound statement, so
+    /// any other read is refused.
     private mutating func forwardWithLocalCounts(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        let counts: EarlierCounts = EarlierValues(statement.sql, statement.classification, mode: context.connection.lexicalMode).counts
+        let counts: EarlierCounts = EarlierValues(
+            statement.sql,
+            statement.classification,
+            mode: context.connection.lexicalMode
+        ).counts
         if counts.isEmpty { return forwardToMaster(statement, context) }
-        guard request.hasLocalCounts else { return evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context) }
-        return counts == .conditions && !context.hadConditions ? forwardToMaster(statement, context) : replyWithError(.diagnosticsLost)
+        guard request.hasLocalCounts else {
+            return evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context)
+        }
+        return counts == .conditions && !context.hadConditions
+            ? forwardToMaster(statement, context) : replyWithError(.diagnosticsLost)
     }
 
     private mutating func loseSnapshot(_ statement: Statement) -> [Action] {
@@ -499,18 +634,25 @@ package struct SessionMachine {
 
     /// A transaction waits before its first write, when it has no row locks that others would wait for.
     private func needsAdmission(_ statement: Statement) -> Bool {
-        request.admissionAtMs == nil && statement.classification.mayChangeData && statement.form.executesStatement && !state.local.hasWritten
+        request.admissionAtMs == nil && statement.classification.mayChangeData && statement.form.executesStatement
+            && !state.local.hasWritten
     }
 
-    /// The node finds a session by its ID. Any other number names a connection of the database that runs the session's statements.
-    /// A gateway cannot check privileges, so its master performs every kill.
+    /// The node finds a session by its ID. Any other number names a connection of the database that runs the session's
+    /// statements. A gateway cannot check privileges, so its master performs every kill.
     private mutating func kill(_ target: [UInt8], _ statement: Statement, _ context: SessionContext) -> [Action] {
-        let isForMaster = state.isBoundToMaster && context.node.role == .slave && (context.node.isGateway || !NodeQuery.namesSession(target))
+        let isForMaster =
+            state.isBoundToMaster && context.node.role == .slave
+            && (context.node.isGateway || !NodeQuery.namesSession(target))
         return isForMaster ? forwardToMaster(statement, context) : reply(.answerFromNode(.kill(target)))
     }
 
     private mutating func evaluate(
-        _ evaluation: Evaluation, _ query: Statement, onMaster: Bool, for statement: Statement, _ context: SessionContext
+        _ evaluation: Evaluation,
+        _ query: Statement,
+        onMaster: Bool,
+        for statement: Statement,
+        _ context: SessionContext
     ) -> [Action] {
         let actions = onMaster ? forwardToMaster(query, context) : runLocally(query, context)
         guard case .execute(var execution)? = actions.last else { return actions }
@@ -530,12 +672,16 @@ package struct SessionMachine {
         let roleChanges = context.node.roleChangeCount
         guard
             let position = readPolicy.requiredPosition(
-                forRequest: request.number, lastWrite: state.forwarding.session.lastWritePosition, roleChanges: roleChanges)
+                forRequest: request.number,
+                lastWrite: state.forwarding.session.lastWritePosition,
+                roleChanges: roleChanges
+            )
         else {
             phase = .confirmingLeadership(statement, lastRequest: context.lastRequestNumber, roleChanges: roleChanges)
             return [.confirmPosition]
         }
-        let seesOtherSessions = readPolicy.consistency != .local && context.node.role == .slave && !state.isInLocalSnapshot
+        let seesOtherSessions =
+            readPolicy.consistency != .local && context.node.role == .slave && !state.isInLocalSnapshot
         let wanted = seesOtherSessions ? max(position, context.acknowledgedPosition) : position
         guard context.appliedPosition < wanted else { return readIfFresh(statement, context) }
 
@@ -543,34 +689,46 @@ package struct SessionMachine {
         // A dump belongs on the slave, even if it must wait for it.
         let isPatient = fallback == .error || statement.classification.sessionFacts.contains(.beginsSnapshot)
         phase = .awaitingPosition(statement, wanted, fallback, roleChanges: roleChanges)
-        return [.awaitPosition(wanted, timeoutMs: min(context.node.readYourWritesWaitMs, isPatient ? .max : Self.shortReadWaitMs))]
+        return [
+            .awaitPosition(
+                wanted,
+                timeoutMs: min(context.node.readYourWritesWaitMs, isPatient ? .max : Self.shortReadWaitMs)
+            )
+        ]
     }
 
-    private func readFallback(_ statement: Statement, isOwnPositionApplied: Bool, _ context: SessionContext) -> ReadFallback {
+    private func readFallback(_ statement: Statement, isOwnPositionApplied: Bool, _ context: SessionContext)
+        -> ReadFallback
+    {
         // A local transaction cannot move, and its own metadata locks may be what keeps the slave from applying.
         // The master would describe its own binlog.
         if state.local.inTransaction || statement.classification.sessionFacts.contains(.describesBinlog) {
             return isOwnPositionApplied ? .localData : .error
         }
-        return canDivert(statement, context) ? .master : statement.readsOnlyDiagnostics(mode: context.connection.lexicalMode) ? .localData : .error
+        return canDivert(statement, context)
+            ? .master : statement.readsOnlyDiagnostics(mode: context.connection.lexicalMode) ? .localData : .error
     }
 
     /// The master's connection would answer a statement that reads diagnostics with those of another statement.
     private func canDivert(_ read: Statement, _ context: SessionContext) -> Bool {
-        context.node.role == .slave && context.node.knowsMaster && !state.local.isBoundToLogin && !state.isForwarded && !request.mustReadLocally
-            && !read.classification.sessionFacts.contains(.readsDiagnostics)
+        context.node.role == .slave && context.node.knowsMaster && !state.local.isBoundToLogin && !state.isForwarded
+            && !request.mustReadLocally && !read.classification.sessionFacts.contains(.readsDiagnostics)
     }
 
     /// Whether this slave would describe its schema differently from the master, so that a dump of it would be wrong.
     private func needsMastersMetadata(_ statement: Statement, _ context: SessionContext) -> Bool {
         let kind = statement.classification
-        guard canDivert(statement, context), kind.classes == StatementClasses(.read), !statement.form.isPreparation else { return false }
+        guard canDivert(statement, context), kind.classes == StatementClasses(.read), !statement.form.isPreparation
+        else { return false }
         let topics = MetadataTopics(of: statement.sql, kind, mode: context.connection.lexicalMode)
-        return topics.contains(.events) && state.isDriverClient || topics.contains(.indexes) && context.mayHaveTemporaryIndex
+        return topics.contains(.events) && state.isDriverClient
+            || topics.contains(.indexes) && context.mayHaveTemporaryIndex
     }
 
     private mutating func readIfFresh(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        guard readPolicy.maxStalenessMs != nil, !state.local.inTransaction else { return runLocally(statement, context) }
+        guard readPolicy.maxStalenessMs != nil, !state.local.inTransaction else {
+            return runLocally(statement, context)
+        }
         phase = .checkingStaleness(statement)
         return [.measureStaleness]
     }
@@ -582,12 +740,21 @@ package struct SessionMachine {
             phase = .explainingUnavailability(statement, error)
             return [.explainUnavailability]
         }
-        let statement = statement.form.isPreparation ? Statement(statement.sql, .withoutEffects, form: .preparation) : statement
-        var execution = Execution(statement: statement, location: .local, unknownTableError: request.unknownTableError.take())
+        let statement =
+            statement.form.isPreparation ? Statement(statement.sql, .withoutEffects, form: .preparation) : statement
+        var execution = Execution(
+            statement: statement,
+            location: .local,
+            unknownTableError: request.unknownTableError.take()
+        )
         execution.options = request.options
         do throws(ReplyError) {
             execution.transactionIDPlan = try state.prepareLocalExecution(
-                statement.classification, id: request.transactionID, role: context.node.role, applied: context.appliedPosition)
+                statement.classification,
+                id: request.transactionID,
+                role: context.node.role,
+                applied: context.appliedPosition
+            )
         } catch {
             return replyWithError(error)
         }
@@ -595,37 +762,64 @@ package struct SessionMachine {
         return [.execute(execution)]
     }
 
-    private mutating func forwardToMaster(_ statement: Statement, after steps: [ForwardingStep] = [], _ context: SessionContext) -> [Action] {
+    private mutating func forwardToMaster(
+        _ statement: Statement,
+        after steps: [ForwardingStep] = [],
+        _ context: SessionContext
+    ) -> [Action] {
         var execution = makeForwardedExecution(statement, context)
         execution.precedingSteps.insert(contentsOf: steps, at: 0)
         // A read that the slave could have run has no effect on the master either.
-        if request.isDivertedRead, !statement.classification.sessionFacts.contains(.callsFunction) { execution.isIdempotent = true }
+        if request.isDivertedRead, !statement.classification.sessionFacts.contains(.callsFunction) {
+            execution.isIdempotent = true
+        }
         return [.execute(execution)]
     }
 
     private mutating func makeForwardedExecution(_ statement: Statement, _ context: SessionContext) -> Execution {
         phase = .executing(statement, .master)
         return state.makeForwardedExecution(
-            statement, id: request.transactionID, options: request.options, consistency: readPolicy.consistency, context)
+            statement,
+            id: request.transactionID,
+            options: request.options,
+            consistency: readPolicy.consistency,
+            context
+        )
     }
 
-    private mutating func localExecutionEnded(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    private mutating func localExecutionEnded(
+        _ statement: Statement,
+        _ outcome: ExecutionOutcome,
+        _ context: SessionContext
+    ) -> [Action] {
         let (refusal, ending): (ReplyError.Code?, Reply)
         switch outcome {
         case .succeeded:
-            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions)
+            state.recordDiagnostics(
+                of: statement,
+                hasResultSet: context.hasResultSet,
+                hadConditions: context.hadConditions
+            )
             state.transactionIDs.clearMissingID()
             if let before = request.modeBeforeSetting, context.connection.lexicalMode != before {
                 state.forwarding.lexicalModeChanged(to: context.connection.lexicalMode)
             }
             return reply(.alreadyWritten)
         case .failed(let code):
-            if code == nil { state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions) }
+            if code == nil {
+                state.recordDiagnostics(
+                    of: statement,
+                    hasResultSet: context.hasResultSet,
+                    hadConditions: context.hadConditions
+                )
+            }
             refusal = code
             ending = .alreadyWritten
         case .rejected(let error):
-            // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
-            let mayHaveChanged = context.node.role == .master || context.node.roleChangeCount != state.seenRoleChangeCount
+            // The database refused a write as read-only. A retry can help only if this node is master or its role has
+            // just changed.
+            let mayHaveChanged =
+                context.node.role == .master || context.node.roleChangeCount != state.seenRoleChangeCount
             if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
             refusal = error.code
             ending = .error(error)
@@ -639,19 +833,29 @@ package struct SessionMachine {
         case .masterUnreachable, .stateLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
         }
         let adjustments = state.recordLocalFailure(statement.classification, refusal: refusal, role: context.node.role)
-        if context.connection.hasTransactionID || !statement.classification.beginsWriteTransaction && !state.local.inTransaction {
+        if context.connection.hasTransactionID
+            || !statement.classification.beginsWriteTransaction && !state.local.inTransaction
+        {
             state.transactionIDs.clearMissingID()
         }
         return adjustments.map(Action.adjust) + reply(ending)
     }
 
-    private mutating func masterExecutionEnded(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    private mutating func masterExecutionEnded(
+        _ statement: Statement,
+        _ outcome: ExecutionOutcome,
+        _ context: SessionContext
+    ) -> [Action] {
         let adjustments = state.recordForwardedAttempt(statement, id: request.transactionID, outcome)
         let actions = concludeForwarding(statement, outcome, context)
         return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
     }
 
-    private mutating func concludeForwarding(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    private mutating func concludeForwarding(
+        _ statement: Statement,
+        _ outcome: ExecutionOutcome,
+        _ context: SessionContext
+    ) -> [Action] {
         let gateError: ReplyError? = request.gateError.take()
         if case .succeeded = outcome, let gateError { return replyWithError(gateError) }
         switch outcome {
@@ -663,35 +867,49 @@ package struct SessionMachine {
             return retryStatement(context)
         case .masterUnreachable:
             // A view can hide a write in a query.
-            if state.forwarding.mayHaveRunLostStatement, statement.classification.isRepeatableRead { request.options.isRepetition = true }
+            if state.forwarding.mayHaveRunLostStatement, statement.classification.isRepeatableRead {
+                request.options.isRepetition = true
+            }
             if let wait = backOff(context) { return wait }
         case .commitInDoubt(let id, let lostOtherState, let write):
             let commit = LostCommit(
-                id: id, lostOtherState: lostOtherState,
-                deadlineMs: request.options.outcomeID == nil ? context.nowMs + context.node.masterWaitMs : request.masterWaitDeadlineMs,
-                expiresAtMs: request.receivedAtMs + TransactionID.automaticLifetimeMs / 2, autocommit: write)
+                id: id,
+                lostOtherState: lostOtherState,
+                deadlineMs: request.options.outcomeID == nil
+                    ? context.nowMs + context.node.masterWaitMs : request.masterWaitDeadlineMs,
+                expiresAtMs: request.receivedAtMs + TransactionID.automaticLifetimeMs / 2,
+                autocommit: write
+            )
             request.masterWaitDeadlineMs = commit.deadlineMs
             phase = .resolvingCommit(statement, commit)
             return [.lookUpCommit(id, afterMs: 0)]
         case .succeeded, .failed(.database?):
-            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet, hadConditions: context.hadConditions)
+            state.recordDiagnostics(
+                of: statement,
+                hasResultSet: context.hasResultSet,
+                hadConditions: context.hadConditions
+            )
         case .failed, .rejected, .connectionLost, .stateLost: break
         }
         state.recordForwardingLoss(outcome, statement.classification)
         return switch outcome {
         case .succeeded, .failed: reply(.alreadyWritten)
         case .rejected(let error): replyWithError(error)
-        case .masterUnreachable(let reason): replyWithError(.masterUnreachable(reason, servesReads: context.node.servesReads))
+        case .masterUnreachable(let reason):
+            replyWithError(.masterUnreachable(reason, servesReads: context.node.servesReads))
         case .connectionLost, .commitInDoubt:
-            state.completeRollback(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
+            state.completeRollback(statement.classification)
+                ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
         case .stateLost:
-            state.completeRollback(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
+            state.completeRollback(statement.classification)
+                ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
         }
     }
 
     // MARK: Replies
 
-    /// Refuses a statement. If the statement would have begun a transaction, the rest of that transaction is refused too.
+    /// Refuses a statement. If the statement would have begun a transaction, the rest of that transaction is refused
+    /// too.
     private mutating func refuse(_ statement: Statement, _ error: ReplyError) -> [Action] {
         state.recordLocalRefusal(statement.classification, error.code)
         return replyWithError(error)

@@ -22,13 +22,18 @@ package final class Statement: Sendable {
         return classification.sessionFacts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
     }
 
-    /// Whether the statement may assign DEFAULT. The classifier treats `SET autocommit=DEFAULT` as switching autocommit on.
+    /// Whether the statement may assign DEFAULT. The classifier treats `SET autocommit=DEFAULT` as switching autocommit
+    /// on.
     var mentionsDefault: Bool { String(decoding: sql, as: UTF8.self).uppercased().contains("DEFAULT") }
 
     /// Whether the statement changes rows, and has the same effect inside a transaction of its own as under autocommit.
     var isSimpleWrite: Bool {
-        let classes: StatementClasses = [StatementClasses(.write), StatementClasses(.read), StatementClasses(.lockingRead)]
-        let facts: SessionFacts = [.callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID]
+        let classes: StatementClasses = [
+            StatementClasses(.write), StatementClasses(.read), StatementClasses(.lockingRead),
+        ]
+        let facts: SessionFacts = [
+            .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID,
+        ]
         return classification.rowChange != nil && form.executesStatement && classification.classes.isSubset(of: classes)
             && classification.sessionFacts.isSubset(of: facts)
     }
@@ -43,20 +48,24 @@ package final class Statement: Sendable {
         return !kind.sessionFacts.contains(.readsDiagnostics) || !readsOnlyWarnings
     }
 
-    /// Whether the statement changes nothing but the session's database and settings, so that it may run again on another connection.
+    /// Whether the statement changes nothing but the session's database and settings, so that it may run again on
+    /// another connection.
     package var changesOnlySession: Bool {
         let kind = classification
         let facts: SessionFacts = [.setsSessionVariable, .setsCharset, .setsSQLMode, .setsReadWriteMode]
         let classes: StatementClasses = [StatementClasses(.session), StatementClasses(.transaction)]
         guard kind.classes.isSubset(of: classes), kind.sessionFacts.isSubset(of: facts) else { return false }
         // A subquery could reach a function through a view.
-        return (kind.changesSettings || onlyChangesDatabase) && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
+        return (kind.changesSettings || onlyChangesDatabase)
+            && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
     }
 
-    /// Whether the statement may call a stored procedure or function. The gate does not look for function calls in a write.
+    /// Whether the statement may call a stored procedure or function. The gate does not look for function calls in a
+    /// write.
     package var mayCallRoutine: Bool {
         form.executesStatement
-            && (classification.isWrite || classification.mayRunProgram || classification.sessionFacts.contains(.callsFunction))
+            && (classification.isWrite || classification.mayRunProgram
+                || classification.sessionFacts.contains(.callsFunction))
     }
 
     /// Whether a part of the statement may have committed or changed the session before an error.
@@ -65,18 +74,23 @@ package final class Statement: Sendable {
     }
 
     /// Whether the statement evidently uses a table, and so replaces the warnings of earlier ones.
-    package var usesTable: Bool { classification.rowChange != nil || !classification.mayRunProgram && SessionFunctions.namesTable(sql) }
+    package var usesTable: Bool {
+        classification.rowChange != nil || !classification.mayRunProgram && SessionFunctions.namesTable(sql)
+    }
 
     /// Whether the statement is a USE.
     package var onlyChangesDatabase: Bool { classification.database != nil }
 
     /// Whether the statement reads only the previous statement's warnings or errors.
-    package var readsOnlyWarnings: Bool { ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql)) }
+    package var readsOnlyWarnings: Bool {
+        ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
+    }
 
     /// Whether the statement reads the previous statement's counts or warnings, and cannot reach a table.
     func readsOnlyDiagnostics(mode: LexicalMode) -> Bool {
         let facts: SessionFacts = [.readsDiagnostics, .readsLastInsertID, .readsConnectionID]
-        guard classification.sessionFacts.contains(.readsDiagnostics), classification.sessionFacts.isSubset(of: facts) else { return false }
+        guard classification.sessionFacts.contains(.readsDiagnostics), classification.sessionFacts.isSubset(of: facts)
+        else { return false }
         return readsOnlyWarnings || SessionFunctions.identifiers(in: sql, mode: mode)?.contains("from") == false
     }
 
@@ -84,7 +98,8 @@ package final class Statement: Sendable {
     package var readsOnlyDiagnosticCount: Bool {
         guard sql.count < 40 else { return false }
         let tokens = String(decoding: sql, as: UTF8.self).uppercased().split { $0.isWhitespace || $0 == ";" }
-        return tokens.count == 2 && tokens[0] == "SELECT" && ["ROW_COUNT()", "FOUND_ROWS()", "@@WARNING_COUNT", "@@ERROR_COUNT"].contains(tokens[1])
+        return tokens.count == 2 && tokens[0] == "SELECT"
+            && ["ROW_COUNT()", "FOUND_ROWS()", "@@WARNING_COUNT", "@@ERROR_COUNT"].contains(tokens[1])
     }
 }
 
@@ -96,11 +111,13 @@ package struct GateVerdict {
     package var refusal: ReplyError?
     /// Whether a master would accept the text that this slave refuses.
     package var isAllowedOnMaster = false
-    /// Whether the text is a request of several statements, which are judged one by one. The refusal then does not apply.
+    /// Whether the text is a request of several statements, which are judged one by one. The refusal then does not
+    /// apply.
     package var hasSeveralStatements: Bool = false
     /// Whether the server will most likely find a syntax error in the first statement of the refused text.
     package var suggestsSyntaxError: Bool = false
-    /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the local one.
+    /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the
+    /// local one.
     package var resultInMasterMode: Result<Statement, ReplyError>?
 
     package init(_ statement: Statement?, refusal: ReplyError? = nil) {

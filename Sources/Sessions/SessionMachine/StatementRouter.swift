@@ -74,7 +74,8 @@ struct StatementRouter {
             if kind.isWrite || commits && hasWrittenLocally { return .refused(error) }
         }
         if statement.form.isText, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
-        return consistency == .linearizable && (kind.mayReturnData || localPins.contains(.openHandlers)) ? .consistentRead : .local
+        return consistency == .linearizable && (kind.mayReturnData || localPins.contains(.openHandlers))
+            ? .consistentRead : .local
     }
 
     private func routeOnSlave(_ statement: Statement) -> Route {
@@ -87,37 +88,49 @@ struct StatementRouter {
 
         let readsDiagnostics = facts.contains(.readsDiagnostics)
         if readsDiagnostics, lastRanOnMaster { return .master }
-        // Any query may assign a user variable through a function, so the master's copy must stay the only one that changes.
+        // Any query may assign a user variable through a function, so the master's copy must stay the only one that
+        // changes.
         guard isPinnedToMaster || settings.hasUserVariables || needsMaster(kind) else {
-            return kind.transactionVerb.map { routeOnSlave($0, statement) } ?? (kind.changesSettings ? routeForSetStatement : .consistentRead)
+            return kind.transactionVerb.map { routeOnSlave($0, statement) }
+                ?? (kind.changesSettings ? routeForSetStatement : .consistentRead)
         }
         guard readsDiagnostics, hasLocalCounts, !statement.form.isPreparation else { return .master }
         if statement.readsOnlyWarnings { return .local }
-        return SQLText.firstWords(1, of: statement.sql) == "GET" ? .refused(.diagnosticsOnSlave) : .masterWithLocalCounts
+        return SQLText.firstWords(1, of: statement.sql) == "GET"
+            ? .refused(.diagnosticsOnSlave) : .masterWithLocalCounts
     }
 
     private func needsMaster(_ kind: Classification) -> Bool {
         if kind.isWrite { return true }
-        if !kind.sessionFacts.isDisjoint(with: .needsMaster) || kind.changesSettings && !kind.assignments.isCopyable { return true }
-        return mayHaveLastValuesOnMaster && (context.connection.isSQLAutoIsNullOn || !kind.sessionFacts.isDisjoint(with: .readsLastValues))
+        if !kind.sessionFacts.isDisjoint(with: .needsMaster) || kind.changesSettings && !kind.assignments.isCopyable {
+            return true
+        }
+        return mayHaveLastValuesOnMaster
+            && (context.connection.isSQLAutoIsNullOn || !kind.sessionFacts.isDisjoint(with: .readsLastValues))
     }
 
     /// A local transaction is read-only, and MariaDB itself refuses a write in it.
     private func routeInLocalTransaction(_ statement: Statement) -> Route {
         let kind = statement.classification
         let isPreparation = statement.form.isPreparation
-        if kind.transactionVerb == .begin(readOnly: false), !isPreparation, localPins.isSubset(of: [.transaction, .variables]) {
+        if kind.transactionVerb == .begin(readOnly: false), !isPreparation,
+            localPins.isSubset(of: [.transaction, .variables])
+        {
             return .afterLocalTransaction
         }
         if case .local = snapshotPlacement, !isPreparation, kind.isWrite || kind.assignsUserVariable {
             return kind.sessionFacts.contains(.readsDiagnostics) ? .refused(.diagnosticsLost) : .outOfSnapshot
         }
         if kind.assignsUserVariable { return .refused(.userVariableInReadOnlyTransaction) }
-        if kind.changesSettings { return kind.assignments.isCopyable ? routeForSetStatement : .refused(.uncopyableSettingInReadOnlyTransaction) }
+        if kind.changesSettings {
+            return kind.assignments.isCopyable
+                ? routeForSetStatement : .refused(.uncopyableSettingInReadOnlyTransaction)
+        }
         // Named locks are not part of a transaction, and only the master's exclude other clients.
         if !kind.sessionFacts.isEmpty, kind.sessionFacts.isSubset(of: [.readsNamedLocks, .advisoryLock]),
             kind.classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]),
-            SessionFunctions.identifiers(in: statement.sql, mode: context.connection.lexicalMode)?.contains("from") == false
+            SessionFunctions.identifiers(in: statement.sql, mode: context.connection.lexicalMode)?.contains("from")
+                == false
         {
             return .master
         }
@@ -129,7 +142,8 @@ struct StatementRouter {
 
     private func routeOnSlave(_ verb: TransactionVerb, _ statement: Statement) -> Route {
         switch verb {
-        case .begin(readOnly: false) where statement.classification.sessionFacts.contains(.beginsSnapshot) && runsSnapshotLocally: .consistentRead
+        case .begin(readOnly: false)
+        where statement.classification.sessionFacts.contains(.beginsSnapshot) && runsSnapshotLocally: .consistentRead
         case .begin(readOnly: true): .consistentRead
         case .begin(readOnly: false), .xa, .setAutocommit(false), .commit(chain: true), .rollback(chain: true): .master
         case .setAutocommit(true) where !context.node.defaultAutocommit && statement.mentionsDefault: .master
@@ -140,16 +154,20 @@ struct StatementRouter {
         }
     }
 
-    private var routeForSetStatement: Route { canRecordSetting ? .localAndReplayedOnMaster : .refused(.tooManySettings) }
+    private var routeForSetStatement: Route {
+        canRecordSetting ? .localAndReplayedOnMaster : .refused(.tooManySettings)
+    }
 }
 
 extension SessionFacts {
-    /// Statements with these facts run on the master, because they create or use state that a later write may need. User variables are set
-    /// only there, because an expression such as UUID() would give each node a different value.
+    /// Statements with these facts run on the master, because they create or use state that a later write may need.
+    /// User variables are set only there, because an expression such as UUID() would give each node a different value.
     fileprivate static let needsMaster: SessionFacts = [
-        .setsUserVariable, .assignsUserVariable, .temporaryTable, .preparesStatement, .executesPrepared, .deallocatesStatement, .locksTables,
-        .unlocksTables,
+        .setsUserVariable, .assignsUserVariable, .temporaryTable, .preparesStatement, .executesPrepared,
+        .deallocatesStatement, .locksTables, .unlocksTables,
         .advisoryLock, .opensHandler, .callsRoutine, .readsNamedLocks, .setsNextTransaction, .setsLastInsertID,
     ]
-    fileprivate static let readsLastValues: SessionFacts = [.readsLastInsertID, .readsLastSequenceValue, .readsLastGTID]
+    fileprivate static let readsLastValues: SessionFacts = [
+        .readsLastInsertID, .readsLastSequenceValue, .readsLastGTID,
+    ]
 }

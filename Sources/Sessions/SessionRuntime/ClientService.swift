@@ -10,14 +10,16 @@ import TLS
 /// Manages the sessions of one event loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
 package final class ClientService {
     private static let sweepIntervalMs = 1000
-    /// Clients of one address that have not logged in may hold at most `limits.connectionsMax` divided by this many slots.
+    /// Clients of one address that have not logged in may hold at most `limits.connectionsMax` divided by this many
+    /// slots.
     private static let anonymousPerHostDivisor = 4
     /// A client that reads nothing of its replies for this long is disconnected, as with MariaDB's `net_write_timeout`.
     private static let unreadReplyTimeoutMs = 60_000
 
     package let environment: SessionEnvironment
     package private(set) var sessions: [UInt64: ClientSession] = [:]
-    /// Connections that found no free client slot. They are held until their first line shows whether they come from another node.
+    /// Connections that found no free client slot. They are held until their first line shows whether they come from
+    /// another node.
     package let unidentifiedConnections: PreAuthConnectionLimiter
     /// HTTP connections have their own limit and take no client slot.
     package let httpConnections: PreAuthConnectionLimiter
@@ -31,17 +33,24 @@ package final class ClientService {
         case .forHostLimit(let number): self?.evictForHostLimit(number)
         }
     }
-    private lazy var reclaimer: ConnectionReclaimer = ConnectionReclaimer(environment) { [weak self] in self?.sessions[$0]?.upkeep }
+    private lazy var reclaimer: ConnectionReclaimer = ConnectionReclaimer(environment) { [weak self] in
+        self?.sessions[$0]?.upkeep
+    }
     private var onAllSessionsEnded: (() -> Void)?
 
     init(_ environment: SessionEnvironment) {
         self.environment = environment
         idleFrontEnds = IdleFrontEnds(environment)
-        unidentifiedConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
+        unidentifiedConnections = PreAuthConnectionLimiter(
+            environment.loop,
+            milliseconds: PreAuthConnectionLimiter.authTimeoutMs
+        )
         httpConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: Authenticator.loginTimeoutMs)
         environment.pool.onSlotShortage = { [weak self] in self?.reclaimer.shortageBegan() }
         environment.privilegedPool.onSlotShortage = { [weak self] in
-            environment.loop.after(milliseconds: 0) { self?.sessions.values.forEach { $0.upkeep.releasePrivilegedConnection() } }
+            environment.loop.after(milliseconds: 0) {
+                self?.sessions.values.forEach { $0.upkeep.releasePrivilegedConnection() }
+            }
         }
         scheduleSweep()
     }
@@ -72,12 +81,23 @@ package final class ClientService {
 
     package func serve(_ session: ClientSession) {
         sessions[session.identity.clientNumber] = session
-        slots.acquireSlot(session.identity.maySendRequests ? nil : makeAnonymousEntry(session), anonymousPerHostMax: max(1, anonymousPerHostMax))
+        slots.acquireSlot(
+            session.identity.maySendRequests ? nil : makeAnonymousEntry(session),
+            anonymousPerHostMax: max(1, anonymousPerHostMax)
+        )
     }
 
-    /// Answers a `.forwarded` or `.gateway-session` greeting. If the session is accepted, the channel has another handler from now on.
-    package func acceptForwarding(of session: ClientSession, from origin: ForwardingOrigin, version: Int, over channel: Channel) {
-        do throws(ReplyError) { try session.admit(origin, version: version, over: channel) } catch { return session.answer(error) }
+    /// Answers a `.forwarded` or `.gateway-session` greeting. If the session is accepted, the channel has another
+    /// handler from now on.
+    package func acceptForwarding(
+        of session: ClientSession,
+        from origin: ForwardingOrigin,
+        version: Int,
+        over channel: Channel
+    ) {
+        do throws(ReplyError) { try session.admit(origin, version: version, over: channel) } catch {
+            return session.answer(error)
+        }
         session.answer(ForwardingGreeting.acceptanceReply(environment.node))
         guard channel.isOpen else { return }
         let replies: ForwardedReplies = ForwardedReplies(channel)
@@ -92,11 +112,17 @@ package final class ClientService {
     private var anonymousPerHostMax: Int { limits.connectionsMax / Self.anonymousPerHostDivisor }
 
     private func makeAnonymousEntry(_ session: ClientSession) -> ClientSlots.AnonymousClient {
-        ClientSlots.AnonymousClient(session: session.identity.clientNumber, host: session.identity.host, evictions: evictions)
+        ClientSlots.AnonymousClient(
+            session: session.identity.clientNumber,
+            host: session.identity.host,
+            evictions: evictions
+        )
     }
 
     private func evictForNewClient(_ number: UInt64) {
-        guard let session = sessions[number], !session.identity.maySendRequests, session.isIdle || session.identity.isLoggingIn else {
+        guard let session = sessions[number], !session.identity.maySendRequests,
+            session.isIdle || session.identity.isLoggingIn
+        else {
             return evictAnonymousClient()
         }
         session.disconnect(with: admissionError(.clientSlots))
@@ -106,7 +132,11 @@ package final class ClientService {
         guard let session = sessions[number], !session.identity.maySendRequests else { return }
         // A client whose login waits for the database is evicted only when all slots are taken.
         guard !session.identity.isLoggingIn else { return slots.cancelEviction(makeAnonymousEntry(session)) }
-        let message = "more than \(anonymousPerHostMax) connections of your address have not logged in; log in at once, or connect later"
+        let message =
+            """
+            more than \(anonymousPerHostMax) connections of your address have not logged in; log in at once, or \
+            connect later
+            """
         session.disconnect(with: ReplyError(.tooManyConnections, message))
     }
 
@@ -123,7 +153,9 @@ package final class ClientService {
         let new = database.defaults
         if !old.isLoadedFromDatabase {
             // Drivers that logged in before the database was up were given status flags that have turned out wrong.
-            if new.statusFlags != old.statusFlags { for session in Array(sessions.values) where session.isDriver { session.close() } }
+            if new.statusFlags != old.statusFlags {
+                for session in Array(sessions.values) where session.isDriver { session.close() }
+            }
         } else if new.sqlMode != old.sqlMode {
             for session in sessions.values { session.preserveSQLMode(sqlMode: old.sqlMode) }
         }
@@ -135,12 +167,16 @@ package final class ClientService {
         }
     }
 
-    /// Notifies every session. A session forwarded by a slave learns of the change only with its next statement, which the slave can redirect.
+    /// Notifies every session. A session forwarded by a slave learns of the change only with its next statement, which
+    /// the slave can redirect.
     package func masterChanged() { for session in Array(sessions.values) { session.masterChanged() } }
 
-    /// On a gateway: ends the requests that wait for a silent master. Idle sessions keep their connections, because the master may return.
+    /// On a gateway: ends the requests that wait for a silent master. Idle sessions keep their connections, because the
+    /// master may return.
     package func masterFellSilent() {
-        for session in Array(sessions.values) where !session.isIdle || session.identity.isLoggingIn { session.masterChanged() }
+        for session in Array(sessions.values) where !session.isIdle || session.identity.isLoggingIn {
+            session.masterChanged()
+        }
     }
 
     package func globalsChanged() { for session in Array(sessions.values) { session.upkeep.globalsChanged() } }
@@ -148,16 +184,21 @@ package final class ClientService {
     package func closeMasterConnections() { for session in Array(sessions.values) { session.closeMasterConnection() } }
 
     /// Closes the sessions of a slave that may be frozen or gone, so that their locks are released.
-    package func slaveFellSilent(_ id: NodeID) { for session in Array(sessions.values) where session.forwardingSlave == id { session.close() } }
+    package func slaveFellSilent(_ id: NodeID) {
+        for session in Array(sessions.values) where session.forwardingSlave == id { session.close() }
+    }
 
     package func closeSessions(ofGateways instances: Set<String>) {
-        for session in Array(sessions.values) where session.gateway.map({ instances.contains($0.instance) }) == true { session.close() }
+        for session in Array(sessions.values) where session.gateway.map({ instances.contains($0.instance) }) == true {
+            session.close()
+        }
     }
 
     /// Closes the sessions that have been idle for this long, and have no open transaction.
     package func closeSessions(idleForMs idleMs: Int) {
         let nowMs: Int = EventLoop.nowMs()
-        for session in Array(sessions.values) where session.isIdle && !session.isInTransaction && !session.identity.isLoggingIn {
+        for session in Array(sessions.values)
+        where session.isIdle && !session.isInTransaction && !session.identity.isLoggingIn {
             if nowMs - session.lastActiveAtMs >= idleMs { session.client?.closeWhenSent() }
         }
     }
@@ -166,16 +207,29 @@ package final class ClientService {
 
     /// On a gateway: applies the variables with which the master's sessions begin.
     package func useMastersDefaults(_ variables: [String: String]) {
-        use(ClientDatabase(target: nil, defaults: SessionDefaults(variables: variables), administratorAccount: nil, grantingAccount: nil))
+        use(
+            ClientDatabase(
+                target: nil,
+                defaults: SessionDefaults(variables: variables),
+                administratorAccount: nil,
+                grantingAccount: nil
+            )
+        )
     }
 
     func activeWork(endingReadersAfterMs idleMs: Int, holdsReplayable: Bool) -> [ActiveWork] {
-        Array(sessions.values).compactMap { $0.activeWork(endingReaderAfterMs: idleMs, holdsReplayable: holdsReplayable) }
+        Array(sessions.values).compactMap {
+            $0.activeWork(endingReaderAfterMs: idleMs, holdsReplayable: holdsReplayable)
+        }
     }
 
     func perform(_ kill: SessionKill) -> SessionKill.Outcome {
-        guard let session = sessions.values.first(where: { $0.connectionID == kill.targetConnectionID }) else { return .unknown }
-        if let user = kill.restrictedToUser, session.identity.account?.user.utf8.elementsEqual(user.utf8) != true { return .foreign }
+        guard let session = sessions.values.first(where: { $0.connectionID == kill.targetConnectionID }) else {
+            return .unknown
+        }
+        if let user = kill.restrictedToUser, session.identity.account?.user.utf8.elementsEqual(user.utf8) != true {
+            return .foreign
+        }
         if kill.killsQueryOnly { session.interrupt() } else { session.kill() }
         return .done
     }
@@ -185,7 +239,9 @@ package final class ClientService {
     private func scheduleSweep() {
         let beganNs = EventLoop.nowNanoseconds()
         environment.loop.after(milliseconds: Self.sweepIntervalMs) { [self] in
-            environment.meter.add(delayUs: max(0, Int(EventLoop.nowNanoseconds() - beganNs) / 1000 - Self.sweepIntervalMs * 1000))
+            environment.meter.add(
+                delayUs: max(0, Int(EventLoop.nowNanoseconds() - beganNs) / 1000 - Self.sweepIntervalMs * 1000)
+            )
             for session in Array(sessions.values) { disconnectIfExpired(session) }
             if environment.sharedState.outputBudget.isExhausted { environment.reportShortage(of: .replyMemory) }
             idleFrontEnds.sweep()
@@ -203,17 +259,26 @@ package final class ClientService {
         // A login that waits for the database has its own time limit.
         if identity.isLoginOverdue, !identity.isLoggingIn { session.disconnect(with: .loginTimedOut) }
         if let sinceMs = session.client?.repliesUnreadSinceMs, nowMs - sinceMs > Self.unreadReplyTimeoutMs {
-            environment.log.warning("disconnected a client that did not read its reply", ["ms": "\(Self.unreadReplyTimeoutMs)"])
+            environment.log.warning(
+                "disconnected a client that did not read its reply",
+                ["ms": "\(Self.unreadReplyTimeoutMs)"]
+            )
             session.close()
         }
         if environment.sharedState.encryption.isCertificateRevoked(session.client?.transport) {
-            environment.log.logAndAudit("a client was disconnected whose certificate counts no more", ["who": identity.auditName])
+            environment.log.logAndAudit(
+                "a client was disconnected whose certificate counts no more",
+                ["who": identity.auditName]
+            )
             session.close()
         }
         if session.hasExceededServerIdleLimit { session.client?.closeWhenSent() }
-        let isWaitingForRequest: Bool = identity.isConnected && session.isIdle && !identity.isLoggingIn && !session.readsBinlog
+        let isWaitingForRequest: Bool =
+            identity.isConnected && session.isIdle && !identity.isLoggingIn && !session.readsBinlog
         if idleMs > 0, isWaitingForRequest, nowMs - session.lastActiveAtMs > idleMs {
-            session.disconnect(with: ReplyError(.idleTimeout, "no request came for \(idleMs) ms (limits.idleMs); connect again"))
+            session.disconnect(
+                with: ReplyError(.idleTimeout, "no request came for \(idleMs) ms (limits.idleMs); connect again")
+            )
         }
     }
 

@@ -16,8 +16,8 @@ import TLS
 import Telemetry
 import TextProtocol
 
-/// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through `StatementDriver`,
-/// everything else through `SessionCommands`.
+/// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through
+/// `StatementDriver`, everything else through `SessionCommands`.
 package final class ClientSession: IterationEndWork {
     private static let requestBytesMaxBeforeLogin = 4096
 
@@ -34,7 +34,8 @@ package final class ClientSession: IterationEndWork {
     private let onEnd: (UInt64) -> Void
     private var pipeline: RequestPipeline
     private var slaveReplies: ForwardedReplies?
-    /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see `PipelinedReads`).
+    /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see
+    /// `PipelinedReads`).
     private var unansweredRequestCount = 0
     private var gatewayHandshake: ClientHandshake?
     private var isVerifying = false
@@ -46,7 +47,12 @@ package final class ClientSession: IterationEndWork {
     private var isKilled: Bool = false
     private var variableCarrier: UserVariableCarrier?
 
-    init(_ environment: SessionEnvironment, _ client: any FrontEnd, _ replies: any ReplySink, onEnd: @escaping (UInt64) -> Void) {
+    init(
+        _ environment: SessionEnvironment,
+        _ client: any FrontEnd,
+        _ replies: any ReplySink,
+        onEnd: @escaping (UInt64) -> Void
+    ) {
         self.client = client
         self.onEnd = onEnd
         pipeline = RequestPipeline(environment)
@@ -85,7 +91,8 @@ package final class ClientSession: IterationEndWork {
 
     // MARK: Events from the front end
 
-    /// - Parameter isInStep: whether the client had received all replies, and had sent no part of another request, when it sent this data.
+    /// - Parameter isInStep: whether the client had received all replies, and had sent no part of another request, when
+    ///   it sent this data.
     package func received(isInStep: Bool) {
         lastActiveAtMs = EventLoop.nowMs()
         if isIdle, isInStep { scope.state.clientTurnBegan() }
@@ -93,13 +100,15 @@ package final class ClientSession: IterationEndWork {
         beginNextRequests()
     }
 
-    /// Whether a request of this size may skip the queue, because no other is queued or running and no limit applies to it.
+    /// Whether a request of this size may skip the queue, because no other is queued or running and no limit applies to
+    /// it.
     package func canBeginAtOnce(bytes: Int) -> Bool {
-        bytes <= RequestPipeline.budgetExemptBytes && isIdle && !upkeep.isOutdated && !inputHasEnded && identity.maySendRequests
-            && !scope.replies.isFull && !scope.replies.isClientGone
+        bytes <= RequestPipeline.budgetExemptBytes && isIdle && !upkeep.isOutdated && !inputHasEnded
+            && identity.maySendRequests && !scope.replies.isFull && !scope.replies.isClientGone
     }
 
-    /// Begins a statement under the condition of `canBeginAtOnce`. If the front end holds more input, it must call `received` afterwards.
+    /// Begins a statement under the condition of `canBeginAtOnce`. If the front end holds more input, it must call
+    /// `received` afterwards.
     package func beginAtOnce(_ sql: [UInt8], _ form: StatementForm) {
         lastActiveAtMs = EventLoop.nowMs()
         scope.state.clientTurnBegan()
@@ -137,7 +146,8 @@ package final class ClientSession: IterationEndWork {
         onEnd(identity.clientNumber)
     }
 
-    /// Passes on the next part of a LOAD DATA LOCAL file. The client is read no faster than the database takes the file.
+    /// Passes on the next part of a LOAD DATA LOCAL file. The client is read no faster than the database takes the
+    /// file.
     package func received(file bytes: [UInt8]) {
         guard let receiver = statementDriver.fileReceiver else { return }
         receiver.send(file: bytes)
@@ -146,33 +156,57 @@ package final class ClientSession: IterationEndWork {
         receiver.onSendBufferDrained = { [weak self] in if let self, !isReadingPaused { client?.resumeReading() } }
     }
 
-    /// Kills the current request. In a forwarded session this is the last one received, because the kill may arrive before it has begun.
+    /// Kills the current request. In a forwarded session this is the last one received, because the kill may arrive
+    /// before it has begun.
     package func interrupt() {
-        scope.machine.markKilled(request: scope.state.isForwarded ? pipeline.lastReceivedNumber : pipeline.lastBegunNumber)
+        scope.machine.markKilled(
+            request: scope.state.isForwarded ? pipeline.lastReceivedNumber : pipeline.lastBegunNumber
+        )
         if !readsBinlog { statementDriver.interrupt() }
     }
 
-    /// Logs in a client of MariaDB's protocol. After a failed change of user, the former account may still be logged in.
-    package func logIn(user: [UInt8], _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
+    /// Logs in a client of MariaDB's protocol. After a failed change of user, the former account may still be logged
+    /// in.
+    package func logIn(
+        user: [UInt8],
+        _ options: LoginOptions,
+        _ relay: any LoginRelay,
+        done: @escaping (ReplyError?) -> Void
+    ) {
         identity.logIn(user: user, options, relay) { [self] error in
-            if error == nil, let connection = identity.boundConnection { statementDriver.localExecutor.connection.adoptLoginConnection(connection) }
+            if error == nil, let connection = identity.boundConnection {
+                statementDriver.localExecutor.connection.adoptLoginConnection(connection)
+            }
             done(error)
         }
     }
 
-    /// On a gateway: has the master check the login. On success, `done` receives the proof of the gateway's certificate, if there is one.
+    /// On a gateway: has the master check the login. On success, `done` receives the proof of the gateway's
+    /// certificate, if there is one.
     ///
     /// - Parameter database: a database that the session enters with its login, which fails if it cannot.
     package func logInAtMaster(
-        user: [UInt8], _ options: LoginOptions, database: [UInt8]?, saltSeed: [UInt8], _ relay: any LoginRelay,
+        user: [UInt8],
+        _ options: LoginOptions,
+        database: [UInt8]?,
+        saltSeed: [UInt8],
+        _ relay: any LoginRelay,
         done: @escaping (Result<String?, ReplyError>) -> Void
     ) {
-        let login: GatewayLogin = GatewayLogin(user: user, options, saltSeed: saltSeed, certificateHash: identity.serverCertificateHash, relay)
+        let login: GatewayLogin = GatewayLogin(
+            user: user,
+            options,
+            saltSeed: saltSeed,
+            certificateHash: identity.serverCertificateHash,
+            relay
+        )
         statementDriver.logInAtMaster(login, database: database, done: done)
     }
 
     private func check(_ login: RelayedLogin) {
-        guard gateway != nil, let slaveReplies else { return answer(ReplyError(.badRequest, "only a gateway may send this request")) }
+        guard gateway != nil, let slaveReplies else {
+            return answer(ReplyError(.badRequest, "only a gateway may send this request"))
+        }
         guard !identity.isLoginOverdue else { return disconnect(with: .loginTimedOut) }
         guard environment.settings.authentication == .accounts else {
             return answer(login.answer?.isEmpty == false ? .unexpectedPassword : nil, or: [])
@@ -180,7 +214,8 @@ package final class ClientSession: IterationEndWork {
         logOut()
         let check: GatewayLoginCheck = GatewayLoginCheck(login, slaveReplies)
         gatewayHandshake = check.handshake
-        logIn(user: login.user, environment.defaults.collations.adopting(login.options), check.handshake) { [self] error in
+        logIn(user: login.user, environment.defaults.collations.adopting(login.options), check.handshake) {
+            [self] error in
             gatewayHandshake = nil
             if let error { answer(error) } else { answer(check.acceptance(of: identity)) }
         }
@@ -194,7 +229,12 @@ package final class ClientSession: IterationEndWork {
             forwardingSlave = id
         case .gateway(let instance):
             let admission: AdmittedGateway? = environment.sharedState.admission(of: instance)
-            scope.gateway = try ForwardingGreeting.admit(admission, keyID: channel.transport?.gatewayKeyID, version: offered, environment.node)
+            scope.gateway = try ForwardingGreeting.admit(
+                admission,
+                keyID: channel.transport?.gatewayKeyID,
+                version: offered,
+                environment.node
+            )
         }
     }
 
@@ -231,7 +271,9 @@ package final class ClientSession: IterationEndWork {
 
     /// The database target from which the client can read the local binlog, or nil if it may not read the binlog now.
     package var binlogTarget: DatabaseTarget? {
-        guard identity.maySendRequests, !isRemote, environment.node.dataRefusal == nil, var target = environment.database?.target else { return nil }
+        guard identity.maySendRequests, !isRemote, environment.node.dataRefusal == nil,
+            var target = environment.database?.target
+        else { return nil }
         target.account = identity.account ?? target.account
         return target
     }
@@ -247,7 +289,9 @@ package final class ClientSession: IterationEndWork {
 
     package func registerAsReplica(serverID: UInt32) {
         environment.sharedState.replicas.register(
-            identity.clientNumber, StockReplica(serverID: serverID, address: identity.remoteAddress ?? "127.0.0.1"))
+            identity.clientNumber,
+            StockReplica(serverID: serverID, address: identity.remoteAddress ?? "127.0.0.1")
+        )
         readsBinlog = true
     }
 
@@ -255,7 +299,9 @@ package final class ClientSession: IterationEndWork {
     package func maySendToReplica(_ transaction: GTID, later: @escaping () -> Void) -> Bool {
         let position = Position(transaction)
         // A slave's database has only committed transactions.
-        guard environment.role == .master, environment.commitsWaitForQuorum, environment.appliedPosition.value < position else {
+        guard environment.role == .master, environment.commitsWaitForQuorum,
+            environment.appliedPosition.value < position
+        else {
             environment.sharedState.replicas.recordSentPosition(position, to: identity.clientNumber)
             return true
         }
@@ -270,10 +316,15 @@ package final class ClientSession: IterationEndWork {
         let lineBytes = environment.settings.limits.requestBytesMax
         let bytesMax =
             !identity.maySendRequests
-            ? min(lineBytes, Self.requestBytesMaxBeforeLogin) : scope.state.isForwarded ? environment.forwardedRequestBytesMax : lineBytes
+            ? min(lineBytes, Self.requestBytesMaxBeforeLogin)
+            : scope.state.isForwarded ? environment.forwardedRequestBytesMax : lineBytes
         var isExhausted = false
         while !isExhausted, !pipeline.isFull {
-            if let request = client?.nextRequest(bytesMax: bytesMax) { pipeline.append(request) } else { isExhausted = true }
+            if let request = client?.nextRequest(bytesMax: bytesMax) {
+                pipeline.append(request)
+            } else {
+                isExhausted = true
+            }
         }
         pipeline.updateMemoryUsage(unreadBytes: client?.unreadBytes ?? 0)
         if isExhausted, pipeline.isOverBudget, client?.dropIncompleteRequest() == true {
@@ -287,7 +338,9 @@ package final class ClientSession: IterationEndWork {
 
     /// Begins the next request when the previous one is answered and the client reads its replies.
     private func beginNextRequests() {
-        while unansweredRequestCount == 0, client != nil, !scope.endsAfterReply, !scope.replies.isClientGone, !scope.replies.isFull {
+        while unansweredRequestCount == 0, client != nil, !scope.endsAfterReply, !scope.replies.isClientGone,
+            !scope.replies.isFull
+        {
             if upkeep.renewIfOutdated() { return }
             if pipeline.isEmpty { readRequests() }
             if pipeline.isEmpty, inputHasEnded, let last = client?.requestAtEndOfInput() { pipeline.append(last) }
@@ -308,18 +361,24 @@ package final class ClientSession: IterationEndWork {
         case .statement where environment.conditions.isGateway && !isDriver:
             answer(ReplyError(.adminRefused, "a gateway runs SQL only for the clients of its MySQL port and socket"))
         case .statement(let sql, let form):
-            identity.maySendRequests ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
+            identity.maySendRequests
+                ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
         case .command(let command):
             if case .admin(.verify) = command { isVerifying = true }
             SessionCommands(scope: scope, statementDriver: statementDriver, session: self).perform(command)
         case .begin(let options, let isDriver):
-            let options: LoginOptions = scope.state.isForwarded ? environment.defaults.collations.adopting(options) : options
+            let options: LoginOptions =
+                scope.state.isForwarded ? environment.defaults.collations.adopting(options) : options
             scope.state.sessionBegan(options, isDriver: isDriver, environment.conditions)
             scope.state.transportNegotiated(usesTLS: identity.negotiatedTLS != nil)
             if isDriver { statementDriver.localExecutor.connectEarly { [self] in answer([]) } } else { answer([]) }
         case .identity(let forwarded):
-            guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
-            guard forwarded.id.gatewaySlot == gateway?.slot else { return answer(ReplyError(.badRequest, "this session's ID is not the sender's")) }
+            guard scope.state.isForwarded else {
+                return answer(ReplyError(.badRequest, "only another node may send this request"))
+            }
+            guard forwarded.id.gatewaySlot == gateway?.slot else {
+                return answer(ReplyError(.badRequest, "this session's ID is not the sender's"))
+            }
             scope.forwardedIdentity = forwarded
             scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster || gateway != nil)
             scope.localState.insertIDReported(forwarded.lastInsertID)
@@ -332,7 +391,9 @@ package final class ClientSession: IterationEndWork {
             setNextOptions(options)
             unansweredRequestCount = 0
         case .database(let name):
-            guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
+            guard scope.state.isForwarded else {
+                return answer(ReplyError(.badRequest, "only another node may send this request"))
+            }
             scope.localState.databaseChanged(to: name)
             answer([])
         case .checkNames(let names):
@@ -341,7 +402,9 @@ package final class ClientSession: IterationEndWork {
             }
             statementDriver.mayReachNonTransactionalTable(names) { [self] mayLast in
                 guard client != nil else { return }
-                guard let mayLast else { return answer(ReplyError(.notMaster, "this node cannot read the master's tables now")) }
+                guard let mayLast else {
+                    return answer(ReplyError(.notMaster, "this node cannot read the master's tables now"))
+                }
                 answer(mayLast ? [] : ForwardingStep.noLastingWritesReply)
             }
         case .resetConnection:
@@ -353,7 +416,12 @@ package final class ClientSession: IterationEndWork {
         case .validate:
             statementDriver.keepAlive()
             let isUsable: Bool = !scope.state.isStuck && statementDriver.forwardingExecutor?.isLoginLost != true
-            answer(isUsable ? nil : ReplyError(.connectionLost, "this session has lost its state, and cannot go on; connect again"), or: [])
+            answer(
+                isUsable
+                    ? nil
+                    : ReplyError(.connectionLost, "this session has lost its state, and cannot go on; connect again"),
+                or: []
+            )
         case .closeCursor(let statement): statementDriver.closeCursor(statement)
         case .commitID(let id): statementDriver.storeCommitID(id)
         case .relayedLogin(let login): check(login)
@@ -400,7 +468,9 @@ package final class ClientSession: IterationEndWork {
         requestAnswered()
     }
 
-    func answer(_ error: ReplyError?, or fields: [ReplyField]) { if let error { answer(error) } else { answer(fields) } }
+    func answer(_ error: ReplyError?, or fields: [ReplyField]) {
+        if let error { answer(error) } else { answer(fields) }
+    }
 
     /// Closes an idle session with an error.
     func disconnect(with error: ReplyError) {
@@ -427,33 +497,44 @@ package final class ClientSession: IterationEndWork {
 
     private var holdsNamedLocks: Bool { scope.localPins.contains(.advisoryLocks) }
 
-    /// A named lock lasts as long as its holder's connection, so a client that is still connected would believe that it has the lock.
+    /// A named lock lasts as long as its holder's connection, so a client that is still connected would believe that it
+    /// has the lock.
     func closeIfNamedLocksLost() {
         guard holdsNamedLocks else { return }
-        if environment.role == .slave || statementDriver.localExecutor.connection.owned?.isOpen == false { namedLocksLost() }
+        if environment.role == .slave || statementDriver.localExecutor.connection.owned?.isOpen == false {
+            namedLocksLost()
+        }
     }
-    func closeMasterConnection() { statementDriver.forwardingExecutor?.abandonConnectionIfAny(reason: "this node was removed from the cluster") }
+    func closeMasterConnection() {
+        statementDriver.forwardingExecutor?.abandonConnectionIfAny(reason: "this node was removed from the cluster")
+    }
 
     func preserveSQLMode(sqlMode: String) { scope.state.defaultSQLModeChanged(from: sqlMode) }
 
     /// Returns the work that a switchover would break off, or nil if there is none.
     ///
-    /// A transaction that has only read and has been idle for `idleMs` is ended first, because the client can begin it again.
+    /// A transaction that has only read and has been idle for `idleMs` is ended first, because the client can begin it
+    /// again.
     ///
     /// - Parameter holdsReplayable: whether a transaction that can be replayed stops here, and no longer counts.
     func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
         statementDriver.leaveDirectPath()
         let connection = statementDriver.localExecutor.connection
         let isReplayable = statementDriver.replayer.canSurviveSwitchover && !statementDriver.delaysSwitchover
-        if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
+        if carriesVariables(graceMs: idleMs) {
+            return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true)
+        }
         if holdsReplayable, isReplayable {
             scope.state.holdForSwitchover()
             return nil
         }
-        // The statement that was running when the session was held has left a transaction, which the session must be able to end.
+        // The statement that was running when the session was held has left a transaction, which the session must be
+        // able to end.
         if scope.localState.inTransaction { scope.state.releaseSwitchoverHold() }
         let isWriting: Bool = scope.machine.isWriting || statementDriver.delaysSwitchover
-        var isActive: Bool { isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
+        var isActive: Bool {
+            isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true
+        }
         if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
             !scope.localState.mayHaveRoutineState
         {
@@ -461,7 +542,8 @@ package final class ClientSession: IterationEndWork {
         }
         guard isActive || holdsNamedLocks else { return nil }
         let work = ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: isReplayable)
-        // The holder of a named lock gets that time to release it, and is then disconnected before the new master can grant it again.
+        // The holder of a named lock gets that time to release it, and is then disconnected before the new master can
+        // grant it again.
         guard let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs else { return work }
         scope.state.endLockGrace()
         guard holdsNamedLocks, !isActive || isIdle && scope.localState.transactionWrites.isEmpty else { return work }
@@ -470,29 +552,39 @@ package final class ClientSession: IterationEndWork {
         return ActiveWork(connectionID: work.connectionID, isReplayable: true, isOnlyLock: true)
     }
 
-    /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in progress.
+    /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in
+    /// progress.
     private func carriesVariables(graceMs: Int) -> Bool {
         guard scope.state.needsVariablesCarried, !statementDriver.delaysSwitchover else { return false }
         let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
         variableCarrier = carrier
         let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs
-        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in if let self { slaveReplies?.send(.carriedVariables(makeReport())) } }
+        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in
+            if let self { slaveReplies?.send(.carriedVariables(makeReport())) }
+        }
     }
 
-    /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's session.
+    /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's
+    /// session.
     var process: ProcessList.Session? {
         statementDriver.leaveDirectPath()
         let statement = scope.replies.currentStatement
-        guard identity.maySendRequests, let id = scope.clientSessionID, statement != nil || !scope.state.isForwarded || gateway != nil else {
+        guard identity.maySendRequests, let id = scope.clientSessionID,
+            statement != nil || !scope.state.isForwarded || gateway != nil
+        else {
             return nil
         }
         return ProcessList.Session(
-            id: id, user: (identity.account ?? environment.clientAccount)?.user ?? "",
+            id: id,
+            user: (identity.account ?? environment.clientAccount)?.user ?? "",
             host: identity.account?.clientHost ?? identity.remoteAddress ?? "localhost",
-            database: database.map { String(decoding: $0, as: UTF8.self) }, isForwarded: scope.state.isForwarded,
-            connectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID, statement: statement?.sql,
+            database: database.map { String(decoding: $0, as: UTF8.self) },
+            isForwarded: scope.state.isForwarded,
+            connectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID,
+            statement: statement?.sql,
             elapsedMs: statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs,
-            isWaitingAside: statementDriver.localExecutor.connection.lease?.isWaitingAside == true)
+            isWaitingAside: statementDriver.localExecutor.connection.lease?.isWaitingAside == true
+        )
     }
 
     var isRunningStatement: Bool { scope.replies.currentStatement != nil && !readsBinlog }
@@ -502,23 +594,35 @@ package final class ClientSession: IterationEndWork {
     /// - Parameter weightMs: the time that the sample stands for in the history.
     func sample(weightMs: Int) -> ActiveSession? {
         let cause: WaitCause? = isRunningStatement ? statementDriver.waitCause : nil
-        guard cause != nil || scope.mayHoldLocks && statementDriver.localExecutor.connection.currentConnection?.isOpen == true else { return nil }
+        guard
+            cause != nil
+                || scope.mayHoldLocks && statementDriver.localExecutor.connection.currentConnection?.isOpen == true
+        else { return nil }
         var row: SessionActivity = SessionActivity()
         let statement: MeasuredStatement? = cause == nil ? nil : scope.replies.currentStatement
-        (row.session, row.connection) = ((scope.clientSessionID ?? scope.id).rawValue, statementDriver.databaseConnectionID)
-        (row.user, row.client) = (identity.account?.user ?? "", identity.account?.clientHost ?? identity.remoteAddress ?? "local")
+        (row.session, row.connection) = (
+            (scope.clientSessionID ?? scope.id).rawValue, statementDriver.databaseConnectionID
+        )
+        (row.user, row.client) = (
+            identity.account?.user ?? "", identity.account?.clientHost ?? identity.remoteAddress ?? "local"
+        )
         row.cause = cause == .running && client?.repliesUnreadSinceMs != nil && scope.replies.isFull ? .client : cause
         row.elapsedMs = statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs
         row.transactionMs =
-            scope.mayHoldLocks ? scope.replies.heldStatements.firstBeganNs.map { Int((EventLoop.nowNanoseconds() - $0) / 1_000_000) } : nil
+            scope.mayHoldLocks
+            ? scope.replies.heldStatements.firstBeganNs.map { Int((EventLoop.nowNanoseconds() - $0) / 1_000_000) } : nil
         row.isInAttempts = statementDriver.localExecutor.connection.lease?.isWaitingAside == true
         if cause != nil, row.elapsedMs >= ActivitySample.waitMsMin {
             row.sampledMs = weightMs
             scope.replies.sampled(weightMs: weightMs)
         }
         return ActiveSession(
-            activity: row, running: statement, held: scope.mayHoldLocks ? scope.replies.heldStatements.all : [],
-            database: String(decoding: database ?? [], as: UTF8.self), mayHaveTemporaryTables: scope.localPins.mayHaveTemporaryTables)
+            activity: row,
+            running: statement,
+            held: scope.mayHoldLocks ? scope.replies.heldStatements.all : [],
+            database: String(decoding: database ?? [], as: UTF8.self),
+            mayHaveTemporaryTables: scope.localPins.mayHaveTemporaryTables
+        )
     }
 
     /// The session's row in the output of `.sessions`.
@@ -528,15 +632,26 @@ package final class ClientSession: IterationEndWork {
         let statement = scope.replies.currentStatement
         let address = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
         let state: SessionRow.State =
-            !identity.maySendRequests ? .loggingIn : readsBinlog ? .replica : !isIdle ? .running : scope.state.inTransaction ? .inTransaction : .idle
+            !identity.maySendRequests
+            ? .loggingIn
+            : readsBinlog ? .replica : !isIdle ? .running : scope.state.inTransaction ? .inTransaction : .idle
         let wait =
-            client?.repliesUnreadSinceMs != nil ? "its client, to read the reply" : isVerifying ? "its verification" : statementDriver.waitDescription
+            client?.repliesUnreadSinceMs != nil
+            ? "its client, to read the reply" : isVerifying ? "its verification" : statementDriver.waitDescription
         return SessionRow(
-            sessionID: (gateway == nil ? nil : scope.forwardedID?.rawValue) ?? connectionID, user: identity.account?.user,
-            clientAddress: forwardingSlave.map { "\(address) through node \($0)" } ?? gateway.map { "\(address), gateway \($0.name)" } ?? address,
-            database: database.map { String(decoding: $0, as: UTF8.self) }, connectedForMs: nowMs - connectedAtMs, state: state,
+            sessionID: (gateway == nil ? nil : scope.forwardedID?.rawValue) ?? connectionID,
+            user: identity.account?.user,
+            clientAddress: forwardingSlave.map { "\(address) through node \($0)" } ?? gateway.map {
+                "\(address), gateway \($0.name)"
+            } ?? address,
+            database: database.map { String(decoding: $0, as: UTF8.self) },
+            connectedForMs: nowMs - connectedAtMs,
+            state: state,
             timeInStateMs: statement.map { $0.elapsedMicroseconds / 1000 } ?? nowMs - lastActiveAtMs,
-            databaseConnectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID, waitingFor: wait, statement: statement)
+            databaseConnectionID: statementDriver.localExecutor.connection.currentConnection?.connectionID,
+            waitingFor: wait,
+            statement: statement
+        )
     }
 }
 
@@ -551,7 +666,9 @@ extension ClientSession: PausableSession {
 
 extension ClientSession: StatementPipeline {
     var lastRequestNumber: UInt64 { pipeline.lastReceivedNumber }
-    var nextStatement: (sql: [UInt8], number: UInt64)? { pipeline.nextStatement.map { ($0, pipeline.lastBegunNumber + 1) } }
+    var nextStatement: (sql: [UInt8], number: UInt64)? {
+        pipeline.nextStatement.map { ($0, pipeline.lastBegunNumber + 1) }
+    }
 
     func adapted(_ sql: [UInt8]) -> [UInt8] { client?.adapted(laterStatement: sql) ?? sql }
 
@@ -579,15 +696,19 @@ extension ClientSession: StatementPipeline {
                 if isIdle, !readsBinlog, client?.repliesUnreadSinceMs == nil { client?.closeWhenSent() }
             }
         }
-        // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many requests finish at once.
+        // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many
+        // requests finish at once.
         if mayHaveMoreRequests || environment.conditions.isStopping || environment.onConnectionUnused != nil {
             environment.loop.runAtIterationEnd(self)
         }
     }
 
-    /// Whether a driver has been idle for longer than the server's `wait_timeout`. One that has set its own has a timer.
+    /// Whether a driver has been idle for longer than the server's `wait_timeout`. One that has set its own has a
+    /// timer.
     var hasExceededServerIdleLimit: Bool {
-        guard let limitMs = scope.serverIdleLimitMs, isDriver, waitTimeoutTimer == nil, !scope.state.isForwarded, identity.maySendRequests else {
+        guard let limitMs = scope.serverIdleLimitMs, isDriver, waitTimeoutTimer == nil, !scope.state.isForwarded,
+            identity.maySendRequests
+        else {
             return false
         }
         return isIdle && !readsBinlog && EventLoop.nowMs() - lastActiveAtMs > limitMs
@@ -600,7 +721,10 @@ extension ClientSession: StatementPipeline {
     }
 
     func namedLocksLost() {
-        environment.log.notice("a client was disconnected, because its named locks are lost", ["session": "\(connectionID)"])
+        environment.log.notice(
+            "a client was disconnected, because its named locks are lost",
+            ["session": "\(connectionID)"]
+        )
         close()
     }
 
@@ -608,7 +732,9 @@ extension ClientSession: StatementPipeline {
         let local = statementDriver.localExecutor.connectionFacts
         let details = scope.state.takeReportDetails()
         return MasterSessionReport(
-            pins: inPlace(&scope.state) { $0.reportedPins }.union(local.holdsServerLocks ? .tableLocks : []), lexicalMode: local.lexicalMode,
-            details: scope.forwardedID == nil ? nil : details)
+            pins: inPlace(&scope.state) { $0.reportedPins }.union(local.holdsServerLocks ? .tableLocks : []),
+            lexicalMode: local.lexicalMode,
+            details: scope.forwardedID == nil ? nil : details
+        )
     }
 }

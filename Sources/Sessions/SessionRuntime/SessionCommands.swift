@@ -34,15 +34,20 @@ struct SessionCommands {
         case .ping: session.answer(.pong(node: environment.node.id, role: environment.node.reportedRole.rawValue))
         case .role:
             let node = environment.node
-            session.answer(.role(node.reportedRole.rawValue, node: node.id, epoch: node.epoch, master: node.masterAddress))
-        case .help: answer(.success(.table(AdminTable(["command", "what"], CommandHelp.all.map { [$0.usage, $0.summary] }))))
+            session.answer(
+                .role(node.reportedRole.rawValue, node: node.id, epoch: node.epoch, master: node.masterAddress)
+            )
+        case .help:
+            answer(.success(.table(AdminTable(["command", "what"], CommandHelp.all.map { [$0.usage, $0.summary] }))))
         case .quit:
             session.answer(.bye)
             session.client?.closeWhenSent()
         case .auth(let user, let password): logIn(user, password)
         case .whoami: answerWhoami()
-        case .wait(let position, let milliseconds): wait(for: position, Int(min(milliseconds ?? Self.waitMsDefault, Self.waitMsMax)))
-        case .kill(let number, let isQuery): SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statementDriver.replyToKill)
+        case .wait(let position, let milliseconds):
+            wait(for: position, Int(min(milliseconds ?? Self.waitMsDefault, Self.waitMsMax)))
+        case .kill(let number, let isQuery):
+            SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statementDriver.replyToKill)
         case .outcome(let id): findOutcome(of: id)
         case .id(let id):
             scope.state.nextTransactionNamed(id)
@@ -71,11 +76,15 @@ struct SessionCommands {
 
     private func logIn(_ user: [UInt8], _ password: [UInt8]) {
         guard environment.settings.authentication == .accounts else {
-            return session.answer(ReplyError(.auth, "this node asks for no user and password (authentication is \"none\")"))
+            return session.answer(
+                ReplyError(.auth, "this node asks for no user and password (authentication is \"none\")")
+            )
         }
         guard !identity.isLoginOverdue else { return session.disconnect(with: .loginTimedOut) }
         session.logOut()
-        identity.logIn(user: user, password: password) { session.answer($0, or: [.text("user", String(decoding: user, as: UTF8.self))]) }
+        identity.logIn(user: user, password: password) {
+            session.answer($0, or: [.text("user", String(decoding: user, as: UTF8.self))])
+        }
     }
 
     private func answerWhoami() {
@@ -88,8 +97,9 @@ struct SessionCommands {
             }
         Privilege.operateCluster.check(identity) { refusal in
             session.answer([
-                .text("user", identity.account?.user ?? "-"), .text("from", identity.remoteAddress ?? "local"), .text("by", method),
-                .text("tls", identity.negotiatedTLS?.version ?? "off"), .text("operator", refusal == nil ? "yes" : "no"),
+                .text("user", identity.account?.user ?? "-"), .text("from", identity.remoteAddress ?? "local"),
+                .text("by", method), .text("tls", identity.negotiatedTLS?.version ?? "off"),
+                .text("operator", refusal == nil ? "yes" : "no"),
             ])
         }
     }
@@ -97,15 +107,25 @@ struct SessionCommands {
     private func wait(for position: Position, _ milliseconds: Int) {
         statementDriver.wait(for: position, milliseconds: milliseconds) { isReached in
             guard isReached else {
-                let message = "this node has applied \(environment.appliedPosition.value), not yet \(position), after \(milliseconds) ms; see .status"
+                let message =
+                    """
+                    this node has applied \(environment.appliedPosition.value), not yet \(position), after \
+                    \(milliseconds) ms; see .status
+                    """
                 return session.answer(ReplyError(.waitTimeout, message))
             }
             environment.callDelegate {
                 $1($0.wasRolledBack(position))
             } done: { wasRolledBack in
-                let message = "there is another transaction in the place of \(position): that one was rolled back when the master changed"
+                let message =
+                    """
+                    there is another transaction in the place of \(position): that one was rolled back when the master \
+                    changed
+                    """
                 session.answer(
-                    wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.appliedPosition.value.description)])
+                    wasRolledBack ? ReplyError(.waitTimeout, message) : nil,
+                    or: [.text("gtid", environment.appliedPosition.value.description)]
+                )
             }
         }
     }
@@ -125,7 +145,9 @@ struct SessionCommands {
             if case .success(let outcome?) = result { return session.answer(outcome.replyFields) }
             // Two nodes that each take the other for the master would ask each other forever.
             guard scope.state.isForwarded else { return statementDriver.askMasterForOutcome(of: id) }
-            session.answer(ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterDescription)"))
+            session.answer(
+                ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterDescription)")
+            )
         }
     }
 }
@@ -133,7 +155,8 @@ struct SessionCommands {
 extension Command {
     fileprivate var isAllowedBeforeLogin: Bool {
         switch self {
-        case .ping, .help, .quit, .auth, .forwarded, .gatewaySession, .gatewayLink, .link, .peer, .admin(.redeemToken): true
+        case .ping, .help, .quit, .auth, .forwarded, .gatewaySession, .gatewayLink, .link, .peer, .admin(.redeemToken):
+            true
         case .admin, .role, .format, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome: false
         }
     }
@@ -149,8 +172,8 @@ extension Command {
     fileprivate var needsDataNode: Bool {
         switch self {
         case .wait, .id, .outcome, .kill: true
-        case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link, .peer, .forwarded, .gatewayLink,
-            .gatewaySession:
+        case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link,
+            .peer, .forwarded, .gatewayLink, .gatewaySession:
             false
         }
     }

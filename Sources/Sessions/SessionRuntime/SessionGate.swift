@@ -6,7 +6,8 @@ import NodeCore
 import SessionMachine
 import StatementGate
 
-/// Classifies and checks a session's SQL with the statement gate, under the session's lexical mode and the node's role and settings.
+/// Classifies and checks a session's SQL with the statement gate, under the session's lexical mode and the node's role
+/// and settings.
 struct SessionGate {
     private typealias ClassificationResult = Result<Statement, ClassificationError>
 
@@ -23,9 +24,12 @@ struct SessionGate {
     /// The mode in which the session's next statement is parsed.
     var lexicalMode: LexicalMode { lexicalModes.primary }
 
-    func makeSplitter(_ sql: [UInt8]) -> RequestSplitter { RequestSplitter(sql, mode: lexicalMode, serverVersion: environment.node.databaseVersion) }
+    func makeSplitter(_ sql: [UInt8]) -> RequestSplitter {
+        RequestSplitter(sql, mode: lexicalMode, serverVersion: environment.node.databaseVersion)
+    }
 
-    /// Returns the verdict, and the lexical mode in which the SQL was parsed. The verdict's statement is always a single one.
+    /// Returns the verdict, and the lexical mode in which the SQL was parsed. The verdict's statement is always a
+    /// single one.
     func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
         let (mode, otherMode) = lexicalModes
         // Some C programs count the terminator of their string.
@@ -43,19 +47,25 @@ struct SessionGate {
             verdict.refusal = error
         } else if let otherMode {
             let other = classifyText(sql, form, otherMode)
-            verdict.resultInMasterMode = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success($0) }
+            verdict.resultInMasterMode =
+                refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success($0) }
         }
         return (verdict, mode)
     }
 
     /// A text that is not one statement is refused, unless it can be split.
-    private func verdict(onUnclassified sql: [UInt8], _ form: StatementForm, _ error: ClassificationError) -> GateVerdict {
+    private func verdict(onUnclassified sql: [UInt8], _ form: StatementForm, _ error: ClassificationError)
+        -> GateVerdict
+    {
         let maySplit: Bool = form.isText && allowsMultipleStatements
-        if !maySplit || obeysSlaveRules, let verdict = verdict(refusingWhole: sql, maySplit: maySplit) { return verdict }
+        if !maySplit || obeysSlaveRules, let verdict = verdict(refusingWhole: sql, maySplit: maySplit) {
+            return verdict
+        }
         var verdict: GateVerdict = GateVerdict(nil, refusal: refusal(of: .failure(error)))
         verdict.suggestsSyntaxError = error.reason.suggestsSyntaxError
         let isRequest: Bool = scope.splitRequest == nil && !scope.replies.isMuted
-        verdict.hasSeveralStatements = maySplit && isRequest && makeSplitter(sql).hasSeveralStatements(mode: lexicalMode)
+        verdict.hasSeveralStatements =
+            maySplit && isRequest && makeSplitter(sql).hasSeveralStatements(mode: lexicalMode)
         return verdict
     }
 
@@ -64,24 +74,31 @@ struct SessionGate {
         let modes: (primary: LexicalMode, other: LexicalMode?) = lexicalModes
         let prepared: PreparedStatements = scope.state.preparedStatements(role: environment.role)
         for mode in [modes.primary, modes.other].compactMap(\.self) {
-            let reading: ClassificationResult = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }.map { Statement(sql, $0) }
+            let reading: ClassificationResult = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }.map
+            { Statement(sql, $0) }
             guard let error = refusal(of: reading, maySplit: maySplit) else { continue }
             var verdict: GateVerdict = GateVerdict(nil, refusal: error)
-            verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master, maySplit: maySplit) == nil
+            verdict.isAllowedOnMaster =
+                !environment.conditions.knowsMaster && refusal(of: reading, as: .master, maySplit: maySplit) == nil
             return verdict
         }
         return nil
     }
 
-    private var obeysSlaveRules: Bool { !scope.state.isBoundToMaster && (scope.state.isForwarded || environment.role == .slave) }
+    private var obeysSlaveRules: Bool {
+        !scope.state.isBoundToMaster && (scope.state.isForwarded || environment.role == .slave)
+    }
 
     private var allowsMultipleStatements: Bool {
         guard scope.state.isDriverClient else { return environment.settings.session.allowsMultiStatements }
         return environment.settings.mysql.allowsMultiStatements && scope.state.allowsMultipleStatements
     }
 
-    /// Returns the refusal of a statement that `verdict` has accepted only on the condition that its procedures run no DDL.
-    func refusalIfCallReachesDDL(_ statement: Statement) -> ReplyError? { refusal(of: .success(statement), as: .master, gateOptions) }
+    /// Returns the refusal of a statement that `verdict` has accepted only on the condition that its procedures run no
+    /// DDL.
+    func refusalIfCallReachesDDL(_ statement: Statement) -> ReplyError? {
+        refusal(of: .success(statement), as: .master, gateOptions)
+    }
 
     private func rewrite(_ statement: Statement) -> [UInt8]? {
         guard statement.classification.mayNeedRewriting else { return nil }
@@ -90,7 +107,8 @@ struct SessionGate {
         if let end = kind.semicolonBeforeComment, scope.state.isDriverClient, !scope.state.allowsMultipleStatements {
             return Array(sql[..<end])
         }
-        return kind.withExplicitSessionScope(sql) ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
+        return kind.withExplicitSessionScope(sql)
+            ?? (kind.namesDefiner && usesSharedPrivateAccount ? kind.replacingRootDefiner(sql) : nil)
             ?? (kind.refersToEndpoints ? scope.endpoints.substitutingReferences(in: sql, kind) : nil)
     }
 
@@ -98,20 +116,32 @@ struct SessionGate {
         guard case .execution(let values) = statement.form, let earlier = values.parsingSettings else { return nil }
         // A connection cannot leave its database, so the statement would be prepared in the current one.
         if values.database == nil, scope.localState.database != nil,
-            !SessionFunctions.calledNames(in: statement.sql, mode: connection.lexicalMode).isDisjoint(with: ["database", "schema"])
+            !SessionFunctions.calledNames(in: statement.sql, mode: connection.lexicalMode).isDisjoint(with: [
+                "database", "schema",
+            ])
         {
             return ParsingTracker.outdatedPreparation(cause: "the current database")
         }
         guard earlier !== scope.replies.parsingTracker.settings else { return nil }
-        return scope.replies.parsingTracker.refusal(of: statement, login: scope.state.loginOptions, defaultSQLMode: environment.defaults.sqlMode)
+        return scope.replies.parsingTracker.refusal(
+            of: statement,
+            login: scope.state.loginOptions,
+            defaultSQLMode: environment.defaults.sqlMode
+        )
     }
 
-    /// The shared account cannot name another definer. It stands in for root, which gives a dump's objects fewer privileges, never more.
-    private var usesSharedPrivateAccount: Bool { scope.identity.account == nil && environment.settings.database.mode == .private }
+    /// The shared account cannot name another definer. It stands in for root, which gives a dump's objects fewer
+    /// privileges, never more.
+    private var usesSharedPrivateAccount: Bool {
+        scope.identity.account == nil && environment.settings.database.mode == .private
+    }
 
-    /// Classifies and checks a statement whose dynamic SQL was replaced by a literal on the master. Returns nil if it has no classification.
+    /// Classifies and checks a statement whose dynamic SQL was replaced by a literal on the master. Returns nil if it
+    /// has no classification.
     func classifyResolvedDynamicSQL(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
-        let reading = sql.withUnsafeBytes { classify($0, mode: connection.lexicalMode, prepared: scope.localState.preparedStatements) }
+        let reading = sql.withUnsafeBytes {
+            classify($0, mode: connection.lexicalMode, prepared: scope.localState.preparedStatements)
+        }
         if let error = refusal(of: reading.map { Statement(sql, $0) }, as: .master, gateOptions) { throw error }
         return try? reading.get()
     }
@@ -148,7 +178,13 @@ struct SessionGate {
         let decision: GateDecision =
             switch reading {
             case .success(let statement):
-                decide(statement.classification, role: role, options: options, session: connection.sessionOverrides, master: masterDescription)
+                decide(
+                    statement.classification,
+                    role: role,
+                    options: options,
+                    session: connection.sessionOverrides,
+                    master: masterDescription
+                )
             case .failure(let error): decide(.failure(error), role: role, options: options, master: masterDescription)
             }
         guard case .refuse(let refusal) = decision else { return nil }
@@ -161,13 +197,17 @@ struct SessionGate {
         guard scope.state.isDriverClient else { return node.masterDescription }
         if let port = node.masterPortAddress { return "\(port), this node's master port" }
         guard let master = node.masterAddress else { return node.masterDescription }
-        return (node.masterMySQLAddress?.description ?? "the MySQL port of node \(master)") + ", or set mysql.masterListen"
+        return (node.masterMySQLAddress?.description ?? "the MySQL port of node \(master)")
+            + ", or set mysql.masterListen"
     }
 
     private var gateOptions: GateOptions {
         var options = GateOptions(
-            files: environment.role == .master ? environment.settings.session.allowsFileAccess : scope.state.isBoundToMaster,
-            sharesAccount: !scope.identity.hasAccount, values: environment.defaults.variableDefaults)
+            files: environment.role == .master
+                ? environment.settings.session.allowsFileAccess : scope.state.isBoundToMaster,
+            sharesAccount: !scope.identity.hasAccount,
+            values: environment.defaults.variableDefaults
+        )
         options.isInSystemDatabase = scope.localState.database == SystemTables.databaseName
         return options
     }

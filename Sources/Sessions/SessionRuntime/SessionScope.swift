@@ -8,8 +8,8 @@ import PeerProtocol
 import SessionMachine
 import StatementGate
 
-/// The parts of a session that its executors share. All session state is in `machine`. The executors read it and report events to it, but
-/// assign none of it.
+/// The parts of a session that its executors share. All session state is in `machine`. The executors read it and report
+/// events to it, but assign none of it.
 final class SessionScope {
     let environment: SessionEnvironment
     let identity: ClientIdentity
@@ -24,7 +24,10 @@ final class SessionScope {
     var forwardedID: SessionID? { forwardedIdentity?.id }
     var forwardedIdentity: ForwardedIdentity?
     /// The server's `wait_timeout` or `interactive_timeout` for this session, if an operator has set it.
-    var serverIdleLimitMs: Int? { state.loginOptions.isInteractive ? environment.defaults.interactiveTimeoutMs : environment.defaults.waitTimeoutMs }
+    var serverIdleLimitMs: Int? {
+        state.loginOptions.isInteractive
+            ? environment.defaults.interactiveTimeoutMs : environment.defaults.waitTimeoutMs
+    }
     /// On the master: the gateway that forwards this session, if one does.
     var gateway: AdmittedGateway?
     /// Whether the client's connection is closed after the current reply.
@@ -36,7 +39,11 @@ final class SessionScope {
         didSet {
             guard isReplaying != oldValue else { return }
             let delay = environment.sharedState.insertDelay
-            if isReplaying { delay.requestBegan(nowMs: EventLoop.nowMs()) } else { delay.requestEnded(nowMs: EventLoop.nowMs()) }
+            if isReplaying {
+                delay.requestBegan(nowMs: EventLoop.nowMs())
+            } else {
+                delay.requestEnded(nowMs: EventLoop.nowMs())
+            }
         }
     }
 
@@ -47,11 +54,13 @@ final class SessionScope {
         connectionHold = ConnectionHold(environment)
         machine = SessionMachine(roleChanges: environment.node.roleChangeCount)
         number = environment.sharedState.sessions.takeNumber(
-            below: environment.conditions.isGateway ? SessionID.gatewayNumberCount : SessionID.numberCount)
+            below: environment.conditions.isGateway ? SessionID.gatewayNumberCount : SessionID.numberCount
+        )
     }
 
     var id: SessionID {
-        environment.node.gateway?.slot.map { SessionID(gatewaySlot: $0, number: number) } ?? SessionID(node: environment.node.id, number: number)
+        environment.node.gateway?.slot.map { SessionID(gatewaySlot: $0, number: number) }
+            ?? SessionID(node: environment.node.id, number: number)
     }
 
     /// The ID that the client knows.
@@ -63,7 +72,9 @@ final class SessionScope {
     /// The values that the client sees for the variables that would otherwise describe the local database.
     var endpoints: EndpointVariables {
         var endpoints = environment.node.endpoints
-        if state.isBoundToMaster, let port = environment.node.masterPortAddress { endpoints = EndpointVariables(host: port.host, port: port.port) }
+        if state.isBoundToMaster, let port = environment.node.masterPortAddress {
+            endpoints = EndpointVariables(host: port.host, port: port.port)
+        }
         guard environment.role == .slave else { return endpoints }
         endpoints.hidesReadOnly = true
         endpoints.isSessionReadOnly = state.runsOnMaster ? nil : state.isReadOnly
@@ -82,8 +93,8 @@ final class SessionScope {
 
     var localPins: PinReasons { inPlace(&localState) { $0.pins } }
 
-    /// Whether only the database knows how far this session's reads have seen. A slave needs that position to keep its session's reads monotonic.
-    /// A gateway reads nothing itself.
+    /// Whether only the database knows how far this session's reads have seen. A slave needs that position to keep its
+    /// session's reads monotonic. A gateway reads nothing itself.
     var mustQueryReadPosition: Bool { state.isForwarded && gateway == nil && !environment.commitsWaitForQuorum }
 
     var localState: LocalState {
@@ -92,9 +103,11 @@ final class SessionScope {
     }
 }
 
-/// Calls `body` on a large value without copying it. The compiler copies a class's property before it passes it to another module, but not
-/// an `inout` argument.
-@inline(__always) func inPlace<Value, Result>(_ value: inout Value, _ body: (inout Value) -> Result) -> Result { body(&value) }
+/// Calls `body` on a large value without copying it. The compiler copies a class's property before it passes it to
+/// another module, but not an `inout` argument.
+@inline(__always) func inPlace<Value, Result>(_ value: inout Value, _ body: (inout Value) -> Result) -> Result {
+    body(&value)
+}
 
 /// Runs a session's statements in one place: on the local database, or on the master.
 protocol StatementExecutor: AnyObject {

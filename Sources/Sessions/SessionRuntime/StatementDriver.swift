@@ -30,8 +30,8 @@ protocol StatementPipeline: AnyObject {
 
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it.
 ///
-/// It also chooses the direct path, the reads that are pipelined, and where a lost commit is looked up. It runs the statements of a
-/// `SplitRequest` one after another.
+/// It also chooses the direct path, the reads that are pipelined, and where a lost commit is looked up. It runs the
+/// statements of a `SplitRequest` one after another.
 final class StatementDriver: IterationEndWork {
     let localExecutor: LocalExecutor
     /// Created when the session first forwards a request.
@@ -62,9 +62,12 @@ final class StatementDriver: IterationEndWork {
 
     private var context: SessionContext {
         var context = SessionContext(
-            node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
+            node: environment.conditions,
+            connection: localExecutor.connectionFacts,
+            applied: environment.appliedPosition.value,
             lastRequest: pipeline?.lastRequestNumber ?? 0,
-            nowMs: EventLoop.nowMs())
+            nowMs: EventLoop.nowMs()
+        )
         // A node that stops lets a running request finish.
         if context.node.isStopping, scope.splitRequest?.isAtFirstStatement == false { context.node.isStopping = false }
         context.hadConditions = scope.replies.hadConditions
@@ -78,7 +81,10 @@ final class StatementDriver: IterationEndWork {
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
             context.isThrottling = environment.sharedState.writeGate.isThrottling
             let inTransaction: Bool = inPlace(&scope.state) { $0.inTransaction }
-            context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs, inTransaction: inTransaction)
+            context.delaysInserts = environment.sharedState.insertDelay.isActive(
+                nowMs: context.nowMs,
+                inTransaction: inTransaction
+            )
         }
         return context
     }
@@ -111,12 +117,21 @@ final class StatementDriver: IterationEndWork {
     }
 
     /// Returns false if the statement must take the machine's whole path.
-    private func runByStandingDecision(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions) -> Bool {
-        guard let decision = inPlace(&scope.machine, { [environment] in $0.standingDecision(forRequest: number, environment.conditions) }) else {
+    private func runByStandingDecision(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions)
+        -> Bool
+    {
+        guard
+            let decision = inPlace(
+                &scope.machine,
+                { [environment] in $0.standingDecision(forRequest: number, environment.conditions) }
+            )
+        else {
             return false
         }
         let verdict: GateVerdict = judge(sql, form)
-        if verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, let route = decision.route(statement) {
+        if verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement,
+            let route = decision.route(statement)
+        {
             switch route {
             case .local, .localRead:
                 let execution: DirectExecution = directExecution ?? DirectExecution(scope, self)
@@ -139,8 +154,8 @@ final class StatementDriver: IterationEndWork {
     private func judge(_ sql: [UInt8], _ form: StatementForm) -> GateVerdict {
         let (verdict, mode) = gate.verdict(on: sql, form)
         replayer.classified(verdict.statement, mode: mode)
-        if inPlace(&scope.machine, { $0.isFirstAttempt }), !scope.replies.isMuted, scope.replies.currentStatement?.shapeHash == 0,
-            let statement = verdict.statement
+        if inPlace(&scope.machine, { $0.isFirstAttempt }), !scope.replies.isMuted,
+            scope.replies.currentStatement?.shapeHash == 0, let statement = verdict.statement
         {
             scope.replies.currentStatement?.setClassification(as: statement.classification, in: mode)
         }
@@ -149,11 +164,24 @@ final class StatementDriver: IterationEndWork {
 
     func submit(_ sql: [UInt8], _ form: StatementForm, number: UInt64, _ options: RunOptions) {
         scope.state.statementSubmitted()
-        if environment.role == .slave, !scope.state.isBoundToMaster { environment.sharedState.hasRecentReaders.set(true) }
+        if environment.role == .slave, !scope.state.isBoundToMaster {
+            environment.sharedState.hasRecentReaders.set(true)
+        }
         scope.isReplaying = options.pinnedValues != nil
         let hasCursor =
-            if case .fetch(let cursor) = form { localExecutor.connection.owned?.hasCursor(cursor.statementID) == true } else { false }
-        perform(scope.machine.statementReceived(sql, form, number: number, hasLocalCursor: hasCursor, options: options, context))
+            if case .fetch(let cursor) = form {
+                localExecutor.connection.owned?.hasCursor(cursor.statementID) == true
+            } else { false }
+        perform(
+            scope.machine.statementReceived(
+                sql,
+                form,
+                number: number,
+                hasLocalCursor: hasCursor,
+                options: options,
+                context
+            )
+        )
     }
 
     func apply(_ adjustments: [SessionState.ConnectionAdjustment]) { perform(adjustments.map { .adjust($0) }) }
@@ -162,22 +190,38 @@ final class StatementDriver: IterationEndWork {
 
     private func perform(_ action: SessionMachine.Action) {
         switch action {
-        case .classify(let sql, let form): perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
+        case .classify(let sql, let form):
+            perform(scope.machine.classified(earlyVerdict.take() ?? judge(sql, form), context))
         case .split(let sql, let number, let options): beginSplitRequest(sql, number: number, options)
         case .backOff(let milliseconds):
-            environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
+            environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context))
+            }
         case .awaitAdmission:
             isThrottled = true
             perform(scope.machine.admissionScheduled(afterMs: environment.sharedState.writeGate.admit(), context))
         case .confirmPosition:
-            environment.callDelegate({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
+            environment.callDelegate(
+                { $0.confirmedPosition($1) },
+                done: { [self] in perform(scope.machine.positionConfirmed($0, context)) }
+            )
         case .awaitPosition(let position, let timeoutMs):
-            wait(for: position, milliseconds: timeoutMs) { [self] in perform(scope.machine.positionWaitEnded(isReached: $0, context)) }
+            wait(for: position, milliseconds: timeoutMs) { [self] in
+                perform(scope.machine.positionWaitEnded(isReached: $0, context))
+            }
         case .measureStaleness:
-            environment.callDelegate({ $1($0.stalenessMs) }, done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) })
+            environment.callDelegate(
+                { $1($0.stalenessMs) },
+                done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) }
+            )
         case .explainUnavailability:
-            environment.callDelegate({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
-        case .checkSyntax(let sql): localExecutor.checkSyntax(sql) { [self] in perform(scope.machine.syntaxChecked(serverError: $0, $1, context)) }
+            environment.callDelegate(
+                { $1($0.notReady) },
+                done: { [self] in perform(scope.machine.unavailabilityExplained($0)) }
+            )
+        case .checkSyntax(let sql):
+            localExecutor.checkSyntax(sql) { [self] in
+                perform(scope.machine.syntaxChecked(serverError: $0, $1, context))
+            }
         case .execute(let execution): execute(execution)
         case .lookUpCommit(let id, let delayMs):
             let lookUp = { [self] in lookUpCommit(id) { [self] in perform(scope.machine.commitLookedUp($0, context)) } }
@@ -196,8 +240,8 @@ final class StatementDriver: IterationEndWork {
         if execution.releasesLastLock { replayer.lastLockReleaseBegan() }
         countExecution()
         let statement: Statement = execution.statement
-        guard statement.classification.sessionFacts.contains(.releasesConnection), statement.form.executesStatement, scope.state.isDriverClient,
-            !scope.state.isForwarded
+        guard statement.classification.sessionFacts.contains(.releasesConnection), statement.form.executesStatement,
+            scope.state.isDriverClient, !scope.state.isForwarded
         else { return executor(at: execution.location).execute(execution, done: executionEnded) }
         executor(at: execution.location).execute(execution) { [self] outcome in
             if case .succeeded = outcome { scope.endsAfterReply = true }
@@ -225,29 +269,47 @@ final class StatementDriver: IterationEndWork {
         case .closeConnection: return pipeline?.close() ?? ()
         case .error(let error): replies.failed(error)
         case .ok(let end):
-            if environment.role == .slave, let position = end.position { environment.sharedState.sessions.recordAcknowledged(position) }
+            if environment.role == .slave, let position = end.position {
+                environment.sharedState.sessions.recordAcknowledged(position)
+            }
             heldRows?.release(to: replies)
             replies.ended(end)
         case .answerFromNode(.lastGTID(let column, let gtid)): replies.writeTable([column], [[gtid?.description ?? ""]])
-        case .answerFromNode(.tlsCipher): replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
-        case .answerFromNode(.tlsVersion): replies.writeTable(["Variable_name", "Value"], [["Ssl_version", tls.negotiatedTLS?.version]])
+        case .answerFromNode(.tlsCipher):
+            replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
+        case .answerFromNode(.tlsVersion):
+            replies.writeTable(["Variable_name", "Value"], [["Ssl_version", tls.negotiatedTLS?.version]])
         case .answerFromNode(.kill(let target)):
-            return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.owned?.connectionID, done: replyToKill)
+            return SessionKiller(scope: scope).kill(
+                target,
+                own: localExecutor.connection.owned?.connectionID,
+                done: replyToKill
+            )
         }
         if replayer.statementEnded() { statementAnswered() }
     }
 
-    func replyToKill(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value))) }
+    func replyToKill(_ error: ReplyError?) {
+        send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value)))
+    }
 
     // MARK: Requests of several statements
 
     var delaysSwitchover: Bool { scope.splitRequest?.delaysSwitchover == true }
 
     private func beginSplitRequest(_ sql: [UInt8], number: UInt64, _ options: RunOptions) {
-        // A switchover that no longer waits for this session may have passed the point after which nothing must be written.
-        let isAwaited: Bool = !environment.conditions.delaysNewWrites || scope.localState.inTransaction && !scope.state.isHeldForSwitchover
+        // A switchover that no longer waits for this session may have passed the point after which nothing must be
+        // written.
+        let isAwaited: Bool =
+            !environment.conditions.delaysNewWrites
+            || scope.localState.inTransaction && !scope.state.isHeldForSwitchover
         let delaysSwitchover: Bool = scope.state.isForwarded && isAwaited
-        scope.splitRequest = SplitRequest(gate.makeSplitter(sql), number: number, options: options, delaysSwitchover: delaysSwitchover)
+        scope.splitRequest = SplitRequest(
+            gate.makeSplitter(sql),
+            number: number,
+            options: options,
+            delaysSwitchover: delaysSwitchover
+        )
         runNextStatement()
     }
 
@@ -267,10 +329,13 @@ final class StatementDriver: IterationEndWork {
     func loopIterationEnded() { if !scope.replies.isFull { runNextStatement() } }
 
     private func runNextStatement() {
-        guard let pipeline, let request = scope.splitRequest, request.isBetweenStatements, !scope.replies.isClientGone else { return }
+        guard let pipeline, let request = scope.splitRequest, request.isBetweenStatements, !scope.replies.isClientGone
+        else { return }
         let next: [UInt8] = request.beginNextStatement(mode: gate.lexicalMode)
         // The machine would let a COMMIT pass.
-        if !request.isAtFirstStatement, scope.machine.isKilled(request: request.number) { return send(.error(.interrupted)) }
+        if !request.isAtFirstStatement, scope.machine.isKilled(request: request.number) {
+            return send(.error(.interrupted))
+        }
         scope.replies.hasMoreStatements = request.hasMoreStatements
         if request.hasMoreStatements { scope.connectionHold.statementWillBeFollowed() }
         nextOptions = request.options
@@ -300,7 +365,8 @@ final class StatementDriver: IterationEndWork {
 
     func directExecutionWasHandedOver() { directExecution = nil }
 
-    /// Call before looking at the running statement, its lease or the machine's phase, which the direct path does not keep up to date.
+    /// Call before looking at the running statement, its lease or the machine's phase, which the direct path does not
+    /// keep up to date.
     func leaveDirectPath() { directExecution?.handOver() }
 
     // MARK: Pipelined reads
@@ -309,12 +375,18 @@ final class StatementDriver: IterationEndWork {
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
         guard let (sql, number) = pipeline?.nextStatement, !environment.conditions.isStopping,
             // The leadership confirmation of the current read must cover the next read too.
-            scope.machine.readPolicy.requiredPosition(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChangeCount)
+            scope.machine.readPolicy.requiredPosition(
+                forRequest: number,
+                lastWrite: .start,
+                roleChanges: environment.conditions.roleChangeCount
+            )
                 != nil,
-            environment.role == .master || environment.sharedState.sessions.acknowledgedPosition <= environment.appliedPosition.value
+            environment.role == .master
+                || environment.sharedState.sessions.acknowledgedPosition <= environment.appliedPosition.value
         else { return nil }
         let (verdict, mode) = gate.verdict(on: sql, .text)
-        guard verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, isSuitable(statement.classification)
+        guard verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement,
+            isSuitable(statement.classification)
         else { return nil }
         pipeline?.beginNextStatement()
         var measured = MeasuredStatement(sql)
@@ -354,7 +426,11 @@ final class StatementDriver: IterationEndWork {
         guard environment.role == .master else {
             guard !scope.state.isForwarded else { return done(nil) }
             return ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
-                if case .succeeded(_, let fields) = $0 { done(fields != ForwardingStep.noLastingWritesReply) } else { done(nil) }
+                if case .succeeded(_, let fields) = $0 {
+                    done(fields != ForwardingStep.noLastingWritesReply)
+                } else {
+                    done(nil)
+                }
             }
         }
         guard environment.conditions.notReadyError == nil else { return done(nil) }
@@ -364,7 +440,11 @@ final class StatementDriver: IterationEndWork {
     /// Forwards `.outcome`, and answers it with an error if the master cannot.
     func askMasterForOutcome(of id: TransactionID) {
         func unknown(_ reason: String) -> SessionMachine.Reply {
-            let message = "the transaction is not applied here, and the master can't be asked (\(reason)): its outcome is not known now"
+            let message =
+                """
+                the transaction is not applied here, and the master can't be asked (\(reason)): its outcome is not \
+                known now
+                """
             return .error(ReplyError(.masterUnreachable, message))
         }
         ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: true)) { [self] outcome in
@@ -379,14 +459,20 @@ final class StatementDriver: IterationEndWork {
 
     /// Gives the open transaction of a forwarded session an ID, by which its slave can resolve a lost COMMIT.
     func storeCommitID(_ id: TransactionID) {
-        guard scope.state.isForwarded, environment.role == .master else { return send(.error(ReplyError(.notMaster, "this node is not the master"))) }
-        localExecutor.storeCommitID(id) { [self] in if let error = $0 { send(.error(error)) } else { replyWithEmptySuccess() } }
+        guard scope.state.isForwarded, environment.role == .master else {
+            return send(.error(ReplyError(.notMaster, "this node is not the master")))
+        }
+        localExecutor.storeCommitID(id) { [self] in
+            if let error = $0 { send(.error(error)) } else { replyWithEmptySuccess() }
+        }
     }
 
     // MARK: Other requests
 
     func logInAtMaster(_ login: GatewayLogin, database: [UInt8]?, done: @escaping MasterLogin.Completion) {
-        MasterLogin(scope: scope, executor: ensureForwardingExecutor(), login: login, database: database).run(done: done)
+        MasterLogin(scope: scope, executor: ensureForwardingExecutor(), login: login, database: database).run(
+            done: done
+        )
     }
 
     func closeCursor(_ statement: UInt32) {
@@ -394,7 +480,9 @@ final class StatementDriver: IterationEndWork {
             pinned.closeCursor(statement)
             return replyWithEmptySuccess()
         }
-        guard environment.role == .slave, scope.state.forwarding.session.pins.contains(.cursors) else { return replyWithEmptySuccess() }
+        guard environment.role == .slave, scope.state.forwarding.session.pins.contains(.cursors) else {
+            return replyWithEmptySuccess()
+        }
         ensureForwardingExecutor().sendStatelessRequest(.closeCursor(statement)) { [self] outcome in
             switch outcome {
             case .succeeded, .failed: send(.alreadyWritten)
@@ -408,9 +496,11 @@ final class StatementDriver: IterationEndWork {
         pipeline?.requestAnswered()
     }
 
-    /// Waits until the local database has applied the position. A kill or the session's end cancels the wait, without a call of `done`.
+    /// Waits until the local database has applied the position. A kill or the session's end cancels the wait, without a
+    /// call of `done`.
     func wait(for position: Position, milliseconds: Int, done: @escaping (_ isReached: Bool) -> Void) {
-        let wait = environment.appliedPosition.wait(for: position, milliseconds: milliseconds, on: environment.loop) { [self] isReached in
+        let wait = environment.appliedPosition.wait(for: position, milliseconds: milliseconds, on: environment.loop) {
+            [self] isReached in
             positionWait = nil
             done(isReached)
         }
@@ -453,7 +543,8 @@ final class StatementDriver: IterationEndWork {
         forgetState(keepsLogin: keepsLogin, isResetOnMaster: false)
     }
 
-    /// Resets a driver's session. As on a server, it keeps its role, and its connection, which a change of password would not let it open again.
+    /// Resets a driver's session. As on a server, it keeps its role, and its connection, which a change of password
+    /// would not let it open again.
     func resetConnection(done: @escaping () -> Void) {
         let role: SessionSetting? = scope.state.roleSetting
         let database: [UInt8]? = scope.localState.database
@@ -468,9 +559,15 @@ final class StatementDriver: IterationEndWork {
             done()
         }
         let isOnMaster: Bool = scope.gatewayLogin != nil || scope.state.isBoundToMaster
-        guard isOnMaster, scope.state.forwarding.canResetOnMaster, let forwardingExecutor else { return resetLocally(isResetOnMaster: false) }
+        guard isOnMaster, scope.state.forwarding.canResetOnMaster, let forwardingExecutor else {
+            return resetLocally(isResetOnMaster: false)
+        }
         forwardingExecutor.sendStatelessRequest(.reset) { outcome in
-            if case .succeeded = outcome { resetLocally(isResetOnMaster: true) } else { resetLocally(isResetOnMaster: false) }
+            if case .succeeded = outcome {
+                resetLocally(isResetOnMaster: true)
+            } else {
+                resetLocally(isResetOnMaster: false)
+            }
         }
     }
 
@@ -498,7 +595,9 @@ final class StatementDriver: IterationEndWork {
         if positionWait != nil { return "this node, to catch up" }
         guard scope.replies.currentStatement != nil else { return nil }
         if localExecutor.connection.isWaitingForPool { return "a connection of the pool" }
-        if let lease = localExecutor.connection.lease { return lease.quorumWait == nil ? nil : "other nodes, to hold its commit" }
+        if let lease = localExecutor.connection.lease {
+            return lease.quorumWait == nil ? nil : "other nodes, to hold its commit"
+        }
         if isThrottled { return "flow control" }
         if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return "a new master" }
         return scope.replies.isForwarded ? "the master" : nil

@@ -17,7 +17,8 @@ import TextProtocol
     func acceptGatewayLink(_ connection: Connection, version: Int, rest: [UInt8])
 }
 
-/// Accepts connections of the text protocol. A client needs a free connection slot; another node is accepted without one.
+/// Accepts connections of the text protocol. A client needs a free connection slot; another node is accepted without
+/// one.
 package struct TextAcceptor {
     /// The limit on operator connections, which is separate from the limit on clients.
     private static let operatorConnectionsMax = 16
@@ -46,7 +47,9 @@ package struct TextAcceptor {
                 let newcomer = UnidentifiedConnection(self, channel, lacks: isReserved ? .descriptors : .clientSlots)
                 try channel.start(newcomer)
                 service.unidentifiedConnections.register(
-                    newcomer, of: PeerHost(of: descriptor), slotsMax: service.environment.sharedState.slots.unidentifiedPerLoopMax
+                    newcomer,
+                    of: PeerHost(of: descriptor),
+                    slotsMax: service.environment.sharedState.slots.unidentifiedPerLoopMax
                 ) {
                     [unowned newcomer] _ in
                     newcomer.rejectConnection()
@@ -57,14 +60,18 @@ package struct TextAcceptor {
         }
     }
 
-    /// Accepts a connection on the data directory's socket, which only the node's user and root can open. These users need no login, because they can
-    /// read the data files anyway. They can therefore operate a node even while its database is down.
+    /// Accepts a connection on the data directory's socket, which only the node's user and root can open. These users
+    /// need no login, because they can read the data files anyway. They can therefore operate a node even while its
+    /// database is down.
     package func acceptOperator(_ descriptor: Int32) {
         let channel = Channel(service.environment.loop, descriptor)
         if service.environment.node.isStopping { return rejectConnection(channel, .shuttingDown) }
         guard service.sessions.count < Self.operatorConnectionsMax else {
             let explanation =
-                "\(Self.operatorConnectionsMax) operators already use the data directory's socket; close one, or connect to \(service.environment.node.advertisedAddress)"
+                """
+                \(Self.operatorConnectionsMax) operators already use the data directory's socket; close one, or \
+                connect to \(service.environment.node.advertisedAddress)
+                """
             return rejectConnection(channel, ReplyError(.tooManyConnections, explanation))
         }
         let client = TextFrontEnd(self, channel)
@@ -86,17 +93,28 @@ package struct TextAcceptor {
 extension ReplyError {
     static let tlsRequiredForNodes = ReplyError(
         .badRequest,
-        "this node takes other nodes by TLS alone: give the connecting node the secret (cluster.secretFile); if it is too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here"
+        """
+        this node takes other nodes by TLS alone: give the connecting node the secret (cluster.secretFile); if it is \
+        too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here
+        """
     )
     static let gatewayKeyRequired: ReplyError = ReplyError(
-        .auth, "the gateway has no key that this cluster's secret yields; give it one with ddbnode join --gateway")
+        .auth,
+        "the gateway has no key that this cluster's secret yields; give it one with ddbnode join --gateway"
+    )
     static let gatewayOnlyForwards: ReplyError = ReplyError(.adminRefused, "a gateway's key permits only forwarding")
     static let tlsRequiredForClients = ReplyError(
-        .authRequired, "this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl s_client")
+        .authRequired,
+        """
+        this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl \
+        s_client
+        """
+    )
 
 }
 
-/// A connection that arrived while no client slot was free. It is kept only if its first line shows that it comes from another node.
+/// A connection that arrived while no client slot was free. It is kept only if its first line shows that it comes from
+/// another node.
 private final class UnidentifiedConnection: ChannelHandler {
     private static let lineBytesMax = 64
     private static let nodeCommandPrefixes = [".link ", ".peer ", ".gateway-link "].map { Array($0.utf8) }
@@ -114,7 +132,8 @@ private final class UnidentifiedConnection: ChannelHandler {
 
     func received(_ new: UnsafeRawBufferPointer) {
         receivedBytes.append(contentsOf: new)
-        guard Self.nodeCommandPrefixes.contains(where: { receivedBytes.starts(with: $0.prefix(receivedBytes.count)) }) else {
+        guard Self.nodeCommandPrefixes.contains(where: { receivedBytes.starts(with: $0.prefix(receivedBytes.count)) })
+        else {
             return rejectConnection()
         }
         guard receivedBytes.prefix(Self.lineBytesMax).contains(UInt8(ascii: "\n")) else {
@@ -126,7 +145,8 @@ private final class UnidentifiedConnection: ChannelHandler {
         let client = TextFrontEnd(acceptor, channel)
         channel.replaceHandler(to: client)
         receivedBytes.withUnsafeBytes { client.received($0) }
-        // A valid node connection has been handed over by now, so this closes only a connection whose first line was invalid.
+        // A valid node connection has been handed over by now, so this closes only a connection whose first line was
+        // invalid.
         channel.closeWhenSent()
     }
 

@@ -9,7 +9,8 @@ import TextProtocol
 
 /// One client connection of the text protocol. It decodes lines into requests, and encodes replies as lines or JSON.
 final class TextFrontEnd: ChannelHandler, FrontEnd {
-    /// An output buffer this small is not charged to the shared output budget, so clients that never log in or read cannot exhaust that budget.
+    /// An output buffer this small is not charged to the shared output budget, so clients that never log in or read
+    /// cannot exhaust that budget.
     private static let outputBytesMaxBeforeLogin = 8 << 10
 
     private let outputBytesMax: Int
@@ -38,7 +39,8 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     func inputEnded() {
         session.inputEnded()
-        // The client may have half-closed and still wait for its replies. If it has disconnected, its running statement is ended.
+        // The client may have half-closed and still wait for its replies. If it has disconnected, its running statement
+        // is ended.
         if channel.isOpen { channel.closeWhenPeerIsGone() }
     }
 
@@ -53,44 +55,57 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         if let request, let refusal = enforceTLSPolicy(of: request) { return refusal }
         channel.highWaterBytes = session.identity.maySendRequests ? outputBytesMax : Self.outputBytesMaxBeforeLogin
         switch request {
-        case .command(.link(let version)): handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
-        case .command(.peer(let version)): handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
-        case .command(.gatewayLink(let version)): handOverNodeConnection { $0.acceptGatewayLink($1, version: version, rest: $2) }
+        case .command(.link(let version)):
+            handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
+        case .command(.peer(let version)):
+            handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
+        case .command(.gatewayLink(let version)):
+            handOverNodeConnection { $0.acceptGatewayLink($1, version: version, rest: $2) }
         case let request?: return ClientRequest(request)
         case nil: break
         }
         return nil
     }
 
-    /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls `authorizeByTransport`.
+    /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls
+    /// `authorizeByTransport`.
     private func enforceTLSPolicy(of request: Request) -> ClientRequest? {
         if request.isFromGateway {
-            // A greeting on a client's connection would carry that client's login or privileges into the gateway's session.
+            // A greeting on a client's connection would carry that client's login or privileges into the gateway's
+            // session.
             defer { hasReceivedRequest = true }
             return !hasReceivedRequest && acceptor.service.environment.sharedState.encryption.allowsGateway(channel)
                 ? nil : .fatal(.gatewayKeyRequired)
         }
         if channel.transport?.gatewayKeyID != nil { return .fatal(.gatewayOnlyForwards) }
-        if case .command(.forwarded) = request, !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel) {
+        if case .command(.forwarded) = request,
+            !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel)
+        {
             return .fatal(.tlsRequiredForNodes)
         }
         guard !hasReceivedRequest else { return nil }
         hasReceivedRequest = true
         guard request.isFromClient else { return nil }
         authorizeByTransport()
-        return acceptor.service.environment.sharedState.encryption.meetsTLSRequirement(channel) ? nil : .fatal(.tlsRequiredForClients)
+        return acceptor.service.environment.sharedState.encryption.meetsTLSRequirement(channel)
+            ? nil : .fatal(.tlsRequiredForClients)
     }
 
-    /// Grants full access for an operator's certificate or the cluster's secret. A client with the secret could copy all data as a node does anyway.
+    /// Grants full access for an operator's certificate or the cluster's secret. A client with the secret could copy
+    /// all data as a node does anyway.
     private func authorizeByTransport() {
         guard let transport = channel.transport else { return }
         if transport.isPeerClusterNode { return session.identity.authMethod = .clusterSecret }
-        guard let name = transport.peerCommonName, acceptor.service.environment.settings.tls.isOperator(name) else { return }
+        guard let name = transport.peerCommonName, acceptor.service.environment.settings.tls.isOperator(name) else {
+            return
+        }
         session.identity.authMethod = .certificate(name)
     }
 
     /// Moves a connection from another node off this client loop and onto the node's main event loop.
-    private func handOverNodeConnection(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
+    private func handOverNodeConnection(
+        _ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void
+    ) {
         guard let nodes = acceptor.peerHandler else { return channel.close() }
         let rest = reader.drainRemainingBytes()
         session.connectionEnded()
@@ -98,7 +113,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         LoopActor.post { take(nodes, connection, rest) }
     }
 
-    func requestAtEndOfInput() -> ClientRequest? { reader.finishInput().map { enforceTLSPolicy(of: $0) ?? ClientRequest($0) } }
+    func requestAtEndOfInput() -> ClientRequest? {
+        reader.finishInput().map { enforceTLSPolicy(of: $0) ?? ClientRequest($0) }
+    }
     var unreadBytes: Int { reader.unreadBytes }
 
     func dropIncompleteRequest() -> Bool { reader.discardPartialRequest() }
@@ -111,7 +128,12 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         case .forwarded(let slave, let version):
             acceptor.service.acceptForwarding(of: session, from: .slave(slave), version: version, over: channel)
         case .gatewaySession(let instance, let version):
-            acceptor.service.acceptForwarding(of: session, from: .gateway(instance: instance), version: version, over: channel)
+            acceptor.service.acceptForwarding(
+                of: session,
+                from: .gateway(instance: instance),
+                version: version,
+                over: channel
+            )
         default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }

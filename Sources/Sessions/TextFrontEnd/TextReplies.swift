@@ -23,7 +23,9 @@ final class TextReplies: ReplySink {
 
     func columns(_ columns: [ColumnDefinition]) {
         columnCount = columns.count
-        channel.write { rowsWriter = writer.beginRows(columns.map { Column(slice: $0.name, type: $0.replyType) }, into: &$0) }
+        channel.write {
+            rowsWriter = writer.beginRows(columns.map { Column(slice: $0.name, type: $0.replyType) }, into: &$0)
+        }
     }
 
     func row(_ row: borrowing ResultRow) {
@@ -67,7 +69,9 @@ final class TextReplies: ReplySink {
     func ended(_ end: ResultEnd) {
         guard let rowsWriter else { return channel.write { writer.writeOK(end, into: &$0) } }
         self.rowsWriter = nil
-        channel.write { rowsWriter.end(warnings: end.warningCount, gtid: end.position, more: end.hasMoreResults, into: &$0) }
+        channel.write {
+            rowsWriter.end(warnings: end.warningCount, gtid: end.position, more: end.hasMoreResults, into: &$0)
+        }
     }
 
     func failed(_ error: ReplyError) {
@@ -75,7 +79,9 @@ final class TextReplies: ReplySink {
         if isWithinRow { return channel.closeWhenSent() }
         let rows = rowsWriter
         self.rowsWriter = nil
-        channel.write { if let rows { rows.endWithError(error, into: &$0) } else { writer.writeError(error, into: &$0) } }
+        channel.write {
+            if let rows { rows.endWithError(error, into: &$0) } else { writer.writeError(error, into: &$0) }
+        }
     }
 
     func commandSucceeded(_ fields: [ReplyField]) { channel.write { writer.writeOK(fields, into: &$0) } }

@@ -38,7 +38,8 @@ package final class BaseWriter: @unchecked Sendable {
         uploads.append(
             Pending { [history, buffer, part = history.partName(partCount, ofBase: name)] () throws(OperationFailure) in
                 try history.repository.write(part, buffer[...])
-            })
+            }
+        )
         partCount += 1
         buffer = []
         buffer.reserveCapacity(Self.partBytes + Self.partBytes / 8)
@@ -49,16 +50,21 @@ package final class BaseWriter: @unchecked Sendable {
     }
 
     /// - Parameter digest: the sender's hash of the stream.
-    package func finish(at position: Position, digest: [UInt8], environment: ServerEnvironment) throws(OperationFailure) {
+    package func finish(at position: Position, digest: [UInt8], environment: ServerEnvironment) throws(OperationFailure)
+    {
         guard digest == hash.digest() else { throw OperationFailure("the stream was damaged on its way") }
         if !buffer.isEmpty { try writePart() }
         try waitForUploads(leaving: 0)
         var fields: [String: String] = [
-            "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)", "stored": "\(storedBytes)",
-            "digest": Digests.hex(digest),
+            "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)",
+            "stored": "\(storedBytes)", "digest": Digests.hex(digest),
         ]
-        fields["files_series"] = String(decoding: tail, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last.map { String($0.1) }
-        try history.repository.write(history.path("base/\(name)/manifest"), fields: fields.merging(environment.fields) { first, _ in first })
+        fields["files_series"] = String(decoding: tail, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last
+            .map { String($0.1) }
+        try history.repository.write(
+            history.path("base/\(name)/manifest"),
+            fields: fields.merging(environment.fields) { first, _ in first }
+        )
     }
 
     /// The store may have the manifest although its upload has failed.

@@ -48,16 +48,21 @@ package struct History: Sendable {
     /// - Parameter only: the ID of the one history to open.
     package static func all(in repository: Repository, only: String? = nil) throws(OperationFailure) -> [History] {
         let ids: [String] = if let only { [only] } else { try repository.listRepeatedly("") }
-        return try ids.filter(isID).concurrentMap { id throws(OperationFailure) in try History(repository, id: id) }.compactMap(\.self)
+        return try ids.filter(isID).concurrentMap { id throws(OperationFailure) in try History(repository, id: id) }
+            .compactMap(\.self)
     }
 
     /// Returns nil if the repository has no such history.
     package init?(_ repository: Repository, id: String) throws(OperationFailure) {
-        let listed: Pending<[String]> = Pending { () throws(OperationFailure) in try repository.listRepeatedly("\(id)/marks", isOnePage: true) }
+        let listed: Pending<[String]> = Pending { () throws(OperationFailure) in
+            try repository.listRepeatedly("\(id)/marks", isOnePage: true)
+        }
         let recorded: Position? = try Self.start(of: id, in: repository)
         let marks: [Mark] = try listed.value().compactMap(Mark.init)
         // A restore does not need the start, so a history that has lost it still opens.
-        if recorded == nil, marks.isEmpty, try !repository.listRepeatedly("\(id)/base").contains(where: Self.isID) { return nil }
+        if recorded == nil, marks.isEmpty, try !repository.listRepeatedly("\(id)/base").contains(where: Self.isID) {
+            return nil
+        }
         self.repository = repository
         self.id = id
         start = recorded ?? .start
@@ -95,7 +100,9 @@ package struct History: Sendable {
     }
 
     private static func start(of id: String, in repository: Repository) throws(OperationFailure) -> Position? {
-        do throws(OperationFailure) { return try repository.fields("\(id)/start.zst").map { Position(GTID($0["start"] ?? "")) } } catch {
+        do throws(OperationFailure) {
+            return try repository.fields("\(id)/start.zst").map { Position(GTID($0["start"] ?? "")) }
+        } catch {
             guard error.isLostObject else { throw error }
             return nil
         }
@@ -106,13 +113,16 @@ package struct History: Sendable {
     /// The levels are listed in the direction in which compaction moves transactions, so that it hides none.
     private mutating func findNewestSegments(includingOld: Bool) throws(OperationFailure) {
         var found: [Segment] = []
-        for directory in includingOld ? try oldDirectories().reversed() : [] where found.isEmpty { found = try oldSegments(in: directory) }
+        for directory in includingOld ? try oldDirectories().reversed() : [] where found.isEmpty {
+            found = try oldSegments(in: directory)
+        }
         let start: String = Segment.listingStart(after: max(1, end.sequence) - 1)
         for level in Segment.levels {
             let names: [String] = try repository.listRepeatedly(path(Segment.directory(ofLevel: level)), after: start)
             found += names.reversed().lazy.compactMap { Segment(name: $0, level: level) }.prefix(8)
         }
-        guard let newest = found.max(by: { ($0.last.sequence, $0.completeAt) < ($1.last.sequence, $1.completeAt) }) else { return }
+        guard let newest = found.max(by: { ($0.last.sequence, $0.completeAt) < ($1.last.sequence, $1.completeAt) })
+        else { return }
         lastEnvironment = newest.environment
         if newest.last.sequence > end.sequence { end = Position(newest.last) }
         endTime = max(endTime, newest.completeAt)
@@ -126,13 +136,18 @@ package struct History: Sendable {
     /// Records that `end` was the cluster's last position at a time.
     mutating func mark(_ time: Moment) throws(OperationFailure) {
         if format == .first {
-            try repository.write(path("state.zst"), fields: ["start": "\(start)", "end": "\(end)", "time": "\(time.seconds)"])
+            try repository.write(
+                path("state.zst"),
+                fields: ["start": "\(start)", "end": "\(end)", "time": "\(time.seconds)"]
+            )
             markNames = ["state.zst"]
         } else {
             let name: String = "marks/" + Mark(position: end, time: time).name
             try repository.write(path(name), [])
             // The archive does not wait for these deletions. Retention deletes what the store keeps.
-            _ = Pending { [repository, obsolete = markNames.map(path)] () throws(OperationFailure) in try repository.remove(obsolete) }
+            _ = Pending { [repository, obsolete = markNames.map(path)] () throws(OperationFailure) in
+                try repository.remove(obsolete)
+            }
             markNames = [name]
         }
         markTime = time
@@ -148,9 +163,10 @@ package struct History: Sendable {
     // MARK: Segments and their environments
 
     func segments(ofLevel level: Int, after sequence: UInt64) throws(OperationFailure) -> [Segment] {
-        try repository.list(path(Segment.directory(ofLevel: level)), after: Segment.listingStart(after: sequence)).compactMap {
-            Segment(name: $0, level: level)
-        }
+        try repository.list(path(Segment.directory(ofLevel: level)), after: Segment.listingStart(after: sequence))
+            .compactMap {
+                Segment(name: $0, level: level)
+            }
     }
 
     /// Returns the numbers of the directories of format 1.
@@ -177,7 +193,8 @@ package struct History: Sendable {
     /// Returns the complete base backups in the order of the log, which a wrong clock cannot change.
     /// One with a damaged manifest is skipped, unless the listing is strict.
     package func bases(strictly: Bool = false) throws(OperationFailure) -> [Base] {
-        let found: [Base?] = try repository.listRepeatedly(path("base")).filter(Self.isID).concurrentMap { name throws(OperationFailure) in
+        let found: [Base?] = try repository.listRepeatedly(path("base")).filter(Self.isID).concurrentMap {
+            name throws(OperationFailure) in
             do throws(OperationFailure) { return try base(named: name) } catch {
                 guard !strictly, error.objectFault == .damaged else { throw error }
                 return nil
@@ -190,15 +207,24 @@ package struct History: Sendable {
         guard let fields = try repository.fields(path("base/\(name)/manifest")) else { return nil }
         func number(_ key: String) -> Int { max(0, Int(fields[key] ?? "") ?? 0) }
         return Base(
-            name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")), partCount: number("parts"),
-            bytes: number("bytes"), storedBytes: number("stored"), digest: fields["digest"] ?? "", environment: ServerEnvironment(fields: fields),
-            filesSeries: fields["files_series"])
+            name: name,
+            position: Position(GTID(fields["position"] ?? "")),
+            time: Moment(seconds: number("time")),
+            partCount: number("parts"),
+            bytes: number("bytes"),
+            storedBytes: number("stored"),
+            digest: fields["digest"] ?? "",
+            environment: ServerEnvironment(fields: fields),
+            filesSeries: fields["files_series"]
+        )
     }
 
     func partName(_ index: Int, ofBase name: String) -> String { path("base/\(name)/\(padded(index, 8)).zst") }
 
     /// Passes the stream of a base backup to `body`, and then verifies its digest.
-    package func read(_ base: Base, _ body: ([UInt8]) throws(OperationFailure) -> Void = { _ in }) throws(OperationFailure) {
+    package func read(_ base: Base, _ body: ([UInt8]) throws(OperationFailure) -> Void = { _ in })
+        throws(OperationFailure)
+    {
         let hash: StreamHash = StreamHash()
         try (0..<base.partCount).overlapping(4) { index throws(OperationFailure) in
             try repository.read(partName(index, ofBase: base.name))
@@ -217,17 +243,21 @@ package struct History: Sendable {
     /// The successful drills of format 2, oldest first.
     func drills() throws(OperationFailure) -> [(name: String, time: Moment)] {
         try repository.list(path("drills")).compactMap { name in
-            name.wholeMatch(of: /(\d{10})\.[0-9a-f]{8}\.zst/).flatMap { Int($0.1) }.map { (path("drills/" + name), Moment(seconds: $0)) }
+            name.wholeMatch(of: /(\d{10})\.[0-9a-f]{8}\.zst/).flatMap { Int($0.1) }.map {
+                (path("drills/" + name), Moment(seconds: $0))
+            }
         }
     }
 
     /// A record that cannot be read counts as none, so the next drill replaces it.
     package func lastDrill() -> Moment? {
-        (try? drills())?.last?.time ?? (try? repository.fields(path("drill.zst"))).flatMap { Int($0["time"] ?? "") }.map(Moment.init(seconds:))
+        (try? drills())?.last?.time
+            ?? (try? repository.fields(path("drill.zst"))).flatMap { Int($0["time"] ?? "") }.map(Moment.init(seconds:))
     }
 
     package func recordDrill() throws(OperationFailure) {
-        let name: String = format == .first ? "drill.zst" : "drills/\(padded(Moment.now.seconds, 10)).\(makeUploadID()).zst"
+        let name: String =
+            format == .first ? "drill.zst" : "drills/\(padded(Moment.now.seconds, 10)).\(makeUploadID()).zst"
         try repository.write(path(name), fields: ["time": "\(Moment.now.seconds)"])
     }
 }

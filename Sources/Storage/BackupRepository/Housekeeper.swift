@@ -25,10 +25,14 @@ package final class Housekeeper: @unchecked Sendable {
     /// A store that refuses a deletion is no failure, because its own retention rule may be longer.
     ///
     /// - Returns: the store's refusal, if there was one.
-    @discardableResult package func expire(_ history: History, bases: [History.Base], before cutoff: Moment) throws(OperationFailure) -> String? {
+    @discardableResult package func expire(_ history: History, bases: [History.Base], before cutoff: Moment)
+        throws(OperationFailure) -> String?
+    {
         guard !isCancelled.load(ordering: .relaxed) else { return nil }
         let needed: String? = Retention.oldestNeeded(of: bases, cutoff: cutoff).map { bases[$0].name }
-        if let lostObject, lostObject.base == needed, abs(Moment.now.seconds - lostObject.time.seconds) < Self.reverifySeconds {
+        if let lostObject, lostObject.base == needed,
+            abs(Moment.now.seconds - lostObject.time.seconds) < Self.reverifySeconds
+        {
             throw lostObject.failure
         }
         do throws(OperationFailure) { try retention.expire(history, bases: bases, before: cutoff) } catch {

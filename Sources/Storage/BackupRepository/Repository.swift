@@ -37,7 +37,9 @@ package struct Repository: Sendable {
     private let cipher: AuthenticatedCipher?
 
     /// - Parameter founder: without it, an empty repository is an error with the fault `missing`.
-    package init(_ settings: BackupSettings, founder: Founder? = nil, onTrouble: @escaping TroubleHandler) throws(OperationFailure) {
+    package init(_ settings: BackupSettings, founder: Founder? = nil, onTrouble: @escaping TroubleHandler)
+        throws(OperationFailure)
+    {
         let location: String = settings.repository ?? ""
         let store: any ObjectStore = try makeStore(settings, onTrouble: onTrouble)
         try self.init(store, location: location, key: try settings.keyFile.map(readBackupSecret), founder: founder)
@@ -53,19 +55,30 @@ package struct Repository: Sendable {
         }
         var found: [UInt8]? = try store.find(repositoryHeaderName)
         if found == nil, let founder {
-            found = Fields.encode(["format": Format.second.rawValue, "cluster": founder.name, "id": founder.id, "key": check(key?.bytes, founder.id)])
+            found = Fields.encode([
+                "format": Format.second.rawValue, "cluster": founder.name, "id": founder.id,
+                "key": check(key?.bytes, founder.id),
+            ])
             try store.put(repositoryHeaderName, found ?? [])
         }
         guard let header = found.map(Fields.decode) else {
-            throw OperationFailure(.missing, "\(location) is not a backup repository: it has no object \(repositoryHeaderName)")
+            throw OperationFailure(
+                .missing,
+                "\(location) is not a backup repository: it has no object \(repositoryHeaderName)"
+            )
         }
-        guard let stated = header["format"].flatMap(Format.init), let id = header["id"], let name = header["cluster"], !name.contains("/"),
-            let expected = header["key"]
-        else { throw OperationFailure("\(repositoryHeaderName) in \(location) is damaged, or has the format of a later release") }
+        guard let stated = header["format"].flatMap(Format.init), let id = header["id"], let name = header["cluster"],
+            !name.contains("/"), let expected = header["key"]
+        else {
+            throw OperationFailure(
+                "\(repositoryHeaderName) in \(location) is damaged, or has the format of a later release"
+            )
+        }
         guard let fitting = [key?.bytes, key?.untrimmedBytes].first(where: { check($0, id) == expected }) else {
             let reason: String =
                 expected == "none"
-                ? "is not encrypted; give no key, or use a new repository" : key == nil ? "is encrypted; give its key file" : "has another key"
+                ? "is not encrypted; give no key, or use a new repository"
+                : key == nil ? "is encrypted; give its key file" : "has another key"
             throw OperationFailure("the repository \(location) \(reason)")
         }
         self.store = store
@@ -123,7 +136,9 @@ package struct Repository: Sendable {
     }
 
     /// Merges several listings, for a decision that an omitted name would change.
-    func listRepeatedly(_ directory: String, after name: String = "", isOnePage: Bool = false) throws(OperationFailure) -> [String] {
+    func listRepeatedly(_ directory: String, after name: String = "", isOnePage: Bool = false) throws(OperationFailure)
+        -> [String]
+    {
         let listings: [[String]] = try (0..<3).concurrentMap { _ throws(OperationFailure) in
             isOnePage ? try page(of: directory, after: name).names : try list(directory, after: name)
         }
@@ -155,7 +170,9 @@ package struct Repository: Sendable {
         ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, 1)
         ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 1)
         let frame: [UInt8] = [UInt8](unsafeUninitializedCapacity: ZSTD_compressBound(bytes.count)) { output, count in
-            let size: Int = bytes.withUnsafeBytes { ZSTD_compress2(context, output.baseAddress, output.count, $0.baseAddress, $0.count) }
+            let size: Int = bytes.withUnsafeBytes {
+                ZSTD_compress2(context, output.baseAddress, output.count, $0.baseAddress, $0.count)
+            }
             count = ZSTD_isError(size) == 0 ? size : 0
         }
         guard !frame.isEmpty, let object = cipher.map({ $0.seal(frame, context: name) }) ?? frame else {
@@ -191,13 +208,19 @@ package struct Repository: Sendable {
     }
 
     func read(_ name: String) throws(OperationFailure) -> [UInt8] {
-        guard let bytes = try readIfPresent(name) else { throw OperationFailure(.missing, "the object \(path(name)) is missing from \(location)") }
+        guard let bytes = try readIfPresent(name) else {
+            throw OperationFailure(.missing, "the object \(path(name)) is missing from \(location)")
+        }
         return bytes
     }
 
-    func write(_ name: String, fields: [String: String]) throws(OperationFailure) { try write(name, Fields.encode(fields)[...]) }
+    func write(_ name: String, fields: [String: String]) throws(OperationFailure) {
+        try write(name, Fields.encode(fields)[...])
+    }
 
-    func fields(_ name: String) throws(OperationFailure) -> [String: String]? { try readIfPresent(name).map(Fields.decode) }
+    func fields(_ name: String) throws(OperationFailure) -> [String: String]? {
+        try readIfPresent(name).map(Fields.decode)
+    }
 }
 
 extension ObjectStore {

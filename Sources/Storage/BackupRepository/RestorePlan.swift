@@ -59,29 +59,48 @@ package struct RestorePlan: Sendable {
                 return
             } catch {
                 guard request.history == nil else { throw error }
-                guard isTime else { throw Self.hint(atOtherHistories: request, beside: current).map(error.adding) ?? error }
+                guard isTime else {
+                    throw Self.hint(atOtherHistories: request, beside: current).map(error.adding) ?? error
+                }
             }
         }
         try self.init(among: try History.all(in: current.repository, only: request.history), request)
     }
 
     private static func hint(atOtherHistories request: Request, beside current: History) -> String? {
-        let others: [History] = ((try? History.all(in: current.repository, only: nil)) ?? []).filter { $0.id != current.id }
-        let options: [String] = others.filter { (try? RestorePlan(among: [$0], request)) != nil }.map { "--history \($0.id)" }
-        return options.isEmpty ? nil : "if you mean that GTID in an earlier history, add \(options.joined(separator: " or "))"
+        let others: [History] = ((try? History.all(in: current.repository, only: nil)) ?? []).filter {
+            $0.id != current.id
+        }
+        let options: [String] = others.filter { (try? RestorePlan(among: [$0], request)) != nil }.map {
+            "--history \($0.id)"
+        }
+        return options.isEmpty
+            ? nil : "if you mean that GTID in an earlier history, add \(options.joined(separator: " or "))"
     }
 
     private init(among histories: [History], _ request: Request) throws(OperationFailure) {
         var candidates: [(history: History, bases: [History.Base])] = []
         var windows: [String] = []
         var latest: (time: Moment, id: String)?
-        for (history, bases) in zip(histories, try histories.concurrentMap { history throws(OperationFailure) in try history.bases() }) {
+        for (history, bases) in zip(
+            histories,
+            try histories.concurrentMap { history throws(OperationFailure) in try history.bases() }
+        ) {
             // A clock that was set back can make a history end before its own beginning.
-            let end: (time: Moment, id: String) = (max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), history.id)
+            let end: (time: Moment, id: String) = (
+                max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), history.id
+            )
             latest = latest.flatMap { $0 > end ? $0 : nil } ?? end
             guard let first = bases.first else { continue }
-            windows.append("history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(history.endTime.text) (\(history.end))")
-            var usable: [History.Base] = bases.filter { request.base ?? $0.name == $0.name && Self.leads(from: $0, to: request.target, in: history) }
+            windows.append(
+                """
+                history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(history.endTime.text) \
+                (\(history.end))
+                """
+            )
+            var usable: [History.Base] = bases.filter {
+                request.base ?? $0.name == $0.name && Self.leads(from: $0, to: request.target, in: history)
+            }
             // A base backup from a slow clock is later in the log than its time says.
             if case .time = request.target { usable.sort { $0.time < $1.time } }
             if !usable.isEmpty { candidates.append((history, usable)) }
@@ -89,7 +108,11 @@ package struct RestorePlan: Sendable {
         if request.target == .latest, request.base == nil, let latest {
             guard candidates.isEmpty || candidates.contains(where: { $0.history.id == latest.id }) else {
                 throw OperationFailure(
-                    "the latest history \(latest.id) has no base backup; choose an earlier one with --history: \(windows.joined(separator: "; "))")
+                    """
+                    the latest history \(latest.id) has no base backup; choose an earlier one with --history: \
+                    \(windows.joined(separator: "; "))
+                    """
+                )
             }
             candidates.removeAll { !Self.mayBeLatest($0.history, beside: latest.id, in: histories) }
         }
@@ -108,19 +131,24 @@ package struct RestorePlan: Sendable {
         skippedTables = request.skippedTables
         alternative = bases.dropLast().last
         guard let first = skipped.first, first.sequence <= base.position.sequence else { return }
-        throw OperationFailure("\(first) cannot be skipped, because the base backup \(base.name) at \(base.position) has its effect")
+        throw OperationFailure(
+            "\(first) cannot be skipped, because the base backup \(base.name) at \(base.position) has its effect"
+        )
     }
 
-    /// A restored copy of a cluster can run beside it and outlast it, so only the operator knows which one is meant. A copy
-    /// that has ended long before the original does not count.
+    /// A restored copy of a cluster can run beside it and outlast it, so only the operator knows which one is meant. A
+    /// copy that has ended long before the original does not count.
     private static func mayBeLatest(_ history: History, beside latestID: String, in histories: [History]) -> Bool {
         guard history.id != latestID, let latest = histories.first(where: { $0.id == latestID }) else { return true }
-        return history.overlaps(latest) && (history.id < latestID || latest.endTime.seconds - history.endTime.seconds < 3600)
+        return history.overlaps(latest)
+            && (history.id < latestID || latest.endTime.seconds - history.endTime.seconds < 3600)
     }
 
     /// A history that has been silent since a later one began has been replaced by it.
     private static func indexOfAwaitedHistory(_ target: RestoreTarget, in histories: [History]) -> Int? {
-        guard case .time(let moment) = target, case let now = Moment.now.seconds, moment.seconds <= now + 2 else { return nil }
+        guard case .time(let moment) = target, case let now = Moment.now.seconds, moment.seconds <= now + 2 else {
+            return nil
+        }
         return histories.firstIndex { history in
             history.endTime < moment && now - history.endTime.seconds <= markSecondsMax
                 && !histories.contains { $0.id > history.id && $0.id > History.idPrefix(at: history.endTime) }
@@ -131,7 +159,8 @@ package struct RestorePlan: Sendable {
         switch target {
         case .latest: true
         case .time(let moment): base.time <= moment && moment <= history.endTime
-        case .through(let gtid): base.position.gtid == gtid || base.position < Position(gtid) && Position(gtid) <= history.end
+        case .through(let gtid):
+            base.position.gtid == gtid || base.position < Position(gtid) && Position(gtid) <= history.end
         case .before(let gtid): base.position < Position(gtid) && Position(gtid) <= history.end
         }
     }
@@ -143,7 +172,9 @@ package struct RestorePlan: Sendable {
         case .latest: return true
         case .time(let moment): return committed <= moment
         case .through(let wanted), .before(let wanted):
-            guard wanted.sequence != gtid.sequence || wanted == gtid else { throw OperationFailure("the history has \(gtid) instead of \(wanted)") }
+            guard wanted.sequence != gtid.sequence || wanted == gtid else {
+                throw OperationFailure("the history has \(gtid) instead of \(wanted)")
+            }
             return gtid.sequence < wanted.sequence || target == .through(gtid)
         }
     }
@@ -158,7 +189,8 @@ package struct RestorePlan: Sendable {
         case .latest: return count(upTo: history.end.sequence)
         case .through(let gtid), .before(let gtid): return count(upTo: gtid.sequence)
         case .time(let moment):
-            let share: Double = Double(moment.seconds - base.time.seconds) / Double(max(1, history.endTime.seconds - base.time.seconds))
+            let share: Double =
+                Double(moment.seconds - base.time.seconds) / Double(max(1, history.endTime.seconds - base.time.seconds))
             return Int(Double(count(upTo: history.end.sequence)) * min(1, max(0, share)))
         }
     }

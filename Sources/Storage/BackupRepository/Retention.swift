@@ -16,7 +16,11 @@ struct Retention {
     /// - Parameter bases: in the order of the log.
     static func oldestNeeded(of bases: [History.Base], cutoff: Moment) -> Int? {
         // Times are out of order after a wrong clock. A backup from the future must not keep the log forever.
-        guard let start = bases.indices.reversed().filter({ bases[$0].time <= cutoff }).max(by: { bases[$0].time < bases[$1].time }) else {
+        guard
+            let start = bases.indices.reversed().filter({ bases[$0].time <= cutoff }).max(by: {
+                bases[$0].time < bases[$1].time
+            })
+        else {
             return nil
         }
         return min(start, bases.firstIndex { $0.time > cutoff && !$0.isFromFuture } ?? start)
@@ -37,7 +41,12 @@ struct Retention {
         verified = base.name
     }
 
-    private mutating func expireBases(_ history: History, _ bases: [History.Base], keepingFrom index: Int, cutoff: Moment) throws(OperationFailure) {
+    private mutating func expireBases(
+        _ history: History,
+        _ bases: [History.Base],
+        keepingFrom index: Int,
+        cutoff: Moment
+    ) throws(OperationFailure) {
         // A directory without a readable manifest may be complete, so it expires only with its age.
         let oldestKept: String = bases[index...].map(\.name).min() ?? ""
         let others: [String] = try history.repository.list(history.path("base")).filter { name in
@@ -59,7 +68,11 @@ struct Retention {
         // The newest segment stays, because it names the environment.
         let limit: UInt64 = min(base.position.sequence, max(1, history.end.sequence) - 1)
         for directory in try history.oldDirectories() where directory <= limit / Segment.sequencesPerDirectory {
-            try remove(try history.oldSegments(in: directory).filter { $0.last.sequence <= limit }, history, covering: base)
+            try remove(
+                try history.oldSegments(in: directory).filter { $0.last.sequence <= limit },
+                history,
+                covering: base
+            )
             guard directory < limit / Segment.sequencesPerDirectory else { continue }
             try history.repository.remove(history.path("log/" + padded(directory, 12)))
         }
@@ -73,23 +86,31 @@ struct Retention {
         }
     }
 
-    private mutating func remove(_ segments: [Segment], _ history: History, covering base: History.Base) throws(OperationFailure) {
+    private mutating func remove(_ segments: [Segment], _ history: History, covering base: History.Base)
+        throws(OperationFailure)
+    {
         guard !segments.isEmpty else { return }
         try verify(base, history)
         // The final parts go last, because only they name the others.
-        try history.repository.remove(segments.flatMap { (0..<$0.partCount - 1).map($0.nameOfEarlierPart) }.map(history.path))
+        try history.repository.remove(
+            segments.flatMap { (0..<$0.partCount - 1).map($0.nameOfEarlierPart) }.map(history.path)
+        )
         try history.repository.remove(segments.map { history.path($0.name) })
     }
 
     private func expireRecords(_ history: History, before cutoff: Moment) throws(OperationFailure) {
         let marks: [Mark] = try history.repository.list(history.path("marks")).compactMap(Mark.init)
-        try history.repository.remove(marks.dropFirst().reversed().filter { $0.time < cutoff }.map { history.path("marks/" + $0.name) })
+        try history.repository.remove(
+            marks.dropFirst().reversed().filter { $0.time < cutoff }.map { history.path("marks/" + $0.name) }
+        )
         try history.repository.remove(try history.drills().dropLast().filter { $0.time < cutoff }.map(\.name))
     }
 
-    /// An earlier history goes when it says itself that it has ended before the cutoff. Returns the earliest end of those
-    /// that stay.
-    private mutating func expireHistories(before history: History, covering base: History.Base, cutoff: Moment) throws(OperationFailure) -> Moment {
+    /// An earlier history goes when it says itself that it has ended before the cutoff. Returns the earliest end of
+    /// those that stay.
+    private mutating func expireHistories(before history: History, covering base: History.Base, cutoff: Moment)
+        throws(OperationFailure) -> Moment
+    {
         var earliest: Moment = Moment(seconds: .max)
         for id in try history.repository.list("") where History.isID(id) && id < history.id {
             let other: History?
@@ -98,7 +119,8 @@ struct Retention {
                 continue
             }
             guard let other, other.markTime.seconds > 0, !other.overlaps(history) else { continue }
-            let end: Moment = (try other.bases().filter { !$0.isFromFuture }.map(\.time) + [other.endTime]).max() ?? other.endTime
+            let end: Moment =
+                (try other.bases().filter { !$0.isFromFuture }.map(\.time) + [other.endTime]).max() ?? other.endTime
             guard end < cutoff else {
                 earliest = min(earliest, end)
                 continue
@@ -112,9 +134,14 @@ struct Retention {
     /// The objects that date the history go last, so that an interrupted removal continues.
     private static func remove(_ history: History) throws(OperationFailure) {
         let repository: Repository = history.repository
-        for name in try repository.listRepeatedly(history.path("base")) where History.isID(name) { try removeBase(name, history) }
-        let logs: [String] = try history.oldDirectories().map { "log/" + padded($0, 12) } + Segment.levels.map(Segment.directory)
-        for directory in logs + ["log/parts", "environments", "drills"] { try repository.removeAll(in: history.path(directory)) }
+        for name in try repository.listRepeatedly(history.path("base")) where History.isID(name) {
+            try removeBase(name, history)
+        }
+        let logs: [String] =
+            try history.oldDirectories().map { "log/" + padded($0, 12) } + Segment.levels.map(Segment.directory)
+        for directory in logs + ["log/parts", "environments", "drills"] {
+            try repository.removeAll(in: history.path(directory))
+        }
         // A listing has omitted a base backup.
         guard try !repository.listRepeatedly(history.path("base")).contains(where: History.isID) else { return }
         try repository.removeAll(in: history.path("marks"))

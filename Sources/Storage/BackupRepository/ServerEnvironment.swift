@@ -12,7 +12,9 @@ package struct ServerEnvironment: Equatable, Sendable {
     }
 
     /// These options fit a server to its machine, and a replay has its own values.
-    private static let sizingPrefixes: [String] = ["innodb_buffer_pool_", "innodb_log_file_size", "innodb_io_capacity", "key_buffer_size"]
+    private static let sizingPrefixes: [String] = [
+        "innodb_buffer_pool_", "innodb_log_file_size", "innodb_io_capacity", "key_buffer_size",
+    ]
 
     /// The node's `database.options`. Only a backup of release 0.2.0 has secret ones.
     package private(set) var options: [String: String]
@@ -38,7 +40,9 @@ package struct ServerEnvironment: Equatable, Sendable {
         options = Fields.group("--", in: fields)
         secretOptionNames = list("secret_options")
         series = fields["series"].flatMap { ServerSeries(version: $0) }
-        timeZone = fields["zone_rules"].flatMap { Digests.decodedBase64($0) }.map { .rules($0) } ?? fields["zone"].map { .variable($0) }
+        timeZone =
+            fields["zone_rules"].flatMap { Digests.decodedBase64($0) }.map { .rules($0) }
+            ?? fields["zone"].map { .variable($0) }
         plugins = list("plugins")
         globals = Fields.group("global.", in: fields)
         clusterName = fields["cluster"]

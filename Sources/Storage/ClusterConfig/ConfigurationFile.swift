@@ -27,7 +27,9 @@ package struct ConfigurationFile: Sendable {
         let path: String = directory + "/" + Self.name
         let advice: String = "delete it, and the node fetches it from the master"
         guard let text = try readStateFile(path, advice: advice) else { return ClusterConfiguration() }
-        guard let configuration = ClusterConfiguration(stored: text) else { throw ConfigurationFailure("\(path) is malformed; \(advice)") }
+        guard let configuration = ClusterConfiguration(stored: text) else {
+            throw ConfigurationFailure("\(path) is malformed; \(advice)")
+        }
         return configuration
     }
 
@@ -43,12 +45,15 @@ package struct ConfigurationFile: Sendable {
             let path: String = directory + "/" + name
             let old: [UInt8]? = try FileIO.readAll(path, bytesMax: TextFile.bytesMax)
             guard old != contents else { continue }
-            if let old, keyPath == \BackupSettings.keyFile { try TextFile.replace("\(path).old-\(fingerprint(of: old))", withBytes: old) }
+            if let old, keyPath == \BackupSettings.keyFile {
+                try TextFile.replace("\(path).old-\(fingerprint(of: old))", withBytes: old)
+            }
             try TextFile.replace(path, withBytes: contents)
         }
     }
 
-    /// Returns the values as `SettingsSource` takes them: with paths in place of contents, and with the node's own vote.
+    /// Returns the values as `SettingsSource` takes them: with paths in place of contents, and with the node's own
+    /// vote.
     package func values(of configuration: ClusterConfiguration, node: String?) -> [String: String] {
         var values: [String: String] = configuration.values
         for (key, _, name) in BackupSettings.fileKeys where values[key] != nil { values[key] = directory + "/" + name }
@@ -77,9 +82,12 @@ func readStateFile(_ path: String, advice: String) throws(ConfigurationFailure) 
 }
 
 extension ClusterConfiguration {
-    /// A file of release 0.3.0 is read as a document that no master has stamped. The first master then combines those of all members.
+    /// A file of release 0.3.0 is read as a document that no master has stamped. The first master then combines those
+    /// of all members.
     init?(stored text: some StringProtocol) {
-        guard let stored = text.hasPrefix("{") ? JSON.decode(text.utf8) : ClusterConfiguration(releasedText: text), stored.isWithinLimits else {
+        guard let stored = text.hasPrefix("{") ? JSON.decode(text.utf8) : ClusterConfiguration(releasedText: text),
+            stored.isWithinLimits
+        else {
             return nil
         }
         self = stored

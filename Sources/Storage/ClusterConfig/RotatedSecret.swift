@@ -54,7 +54,9 @@ package struct RotatedSecret: Equatable, Sendable {
     }
 
     /// Nodes on one machine can share a file, which the first of them to finish rewrites.
-    private func applies(to configured: Secret) -> Bool { fingerprint(of: configured.bytes) == replaced || configured.bytes == current.bytes }
+    private func applies(to configured: Secret) -> Bool {
+        fingerprint(of: configured.bytes) == replaced || configured.bytes == current.bytes
+    }
 
     func apply(to cluster: inout ClusterSettings) {
         guard let configured = cluster.secret, applies(to: configured) else { return }

@@ -27,13 +27,20 @@ package struct SettingsResolver: Sendable {
     /// - Parameters:
     ///   - files: the directory with the files of the configuration, if that is not the data directory.
     ///   - check: returns a further reason why settings are unusable.
-    package func resolve(_ configuration: ClusterConfiguration, node: String?, files: String? = nil, check: (NodeSettings) -> String?)
+    package func resolve(
+        _ configuration: ClusterConfiguration,
+        node: String?,
+        files: String? = nil,
+        check: (NodeSettings) -> String?
+    )
         throws(ConfigurationFailure) -> Resolved
     {
         let rotated: RotatedSecret? = try RotatedSecret(in: directory)
         let values: [String: String] = ConfigurationFile(in: files ?? directory).values(of: configuration, node: node)
         func load(_ cluster: [String: String]) throws(ConfigurationFailure) -> LoadedSettings {
-            var loaded: LoadedSettings = try source.load(cluster: cluster).mapError { ConfigurationFailure($0.description) }.get()
+            var loaded: LoadedSettings = try source.load(cluster: cluster).mapError {
+                ConfigurationFailure($0.description)
+            }.get()
             rotated?.apply(to: &loaded.settings.cluster)
             if let problem = check(loaded.settings) { throw ConfigurationFailure(problem) }
             return loaded
@@ -58,7 +65,8 @@ package struct SettingsResolver: Sendable {
 extension SettingsSource {
     /// Returns the valid values of a node on this machine, with the cluster's if this user may read them.
     package func loadValidPartsOfNode() -> NodeSettings {
-        guard let file = loadValidParts().dataDirectory.map(ConfigurationFile.init(in:)), let stored = try? file.read() else {
+        guard let file = loadValidParts().dataDirectory.map(ConfigurationFile.init(in:)), let stored = try? file.read()
+        else {
             return loadValidParts()
         }
         return loadValidParts(cluster: file.values(of: stored, node: nil))

@@ -29,10 +29,12 @@ package struct StartTrial: Sendable {
     package init(_ configuration: ClusterConfiguration, directory: String) {
         startedPath = directory + "/cluster.config.started"
         trialPath = directory + "/cluster.config.trial"
-        let started: ClusterConfiguration = (try? readStateFile(startedPath, advice: "")).flatMap { ClusterConfiguration(stored: $0) } ?? .init()
+        let started: ClusterConfiguration =
+            (try? readStateFile(startedPath, advice: "")).flatMap { ClusterConfiguration(stored: $0) } ?? .init()
         proven = started
         let wanted: ClusterConfiguration = configuration.filter(ClusterKeys.needsRestart)
-        let earlier: [Substring] = (try? readStateFile(trialPath, advice: ""))?.split(separator: "\n", maxSplits: 1) ?? []
+        let earlier: [Substring] =
+            (try? readStateFile(trialPath, advice: ""))?.split(separator: "\n", maxSplits: 1) ?? []
         FileIO.removeIfPresent(trialPath)
         guard wanted.values != started.values else { return }
         if earlier.count == 2, ClusterConfiguration(stored: earlier[1])?.values == wanted.values {
@@ -51,7 +53,9 @@ package struct StartTrial: Sendable {
 
     /// Returns the failure of the previous start, if the cluster still has one of its values.
     package func failure(in configuration: ClusterConfiguration) -> Failure? {
-        guard let failure, case let keys = failure.keys.filter({ configuration[$0] == failure.tried[$0] }), !keys.isEmpty else { return nil }
+        guard let failure, case let keys = failure.keys.filter({ configuration[$0] == failure.tried[$0] }),
+            !keys.isEmpty
+        else { return nil }
         return Failure(reason: failure.reason, keys: keys, tried: failure.tried)
     }
 

@@ -5,9 +5,9 @@ package import SystemIO
 
 /// The member list on this node's disk.
 ///
-/// The file starts with the line `stamp epoch.version`, followed by the `QuorumPolicy`, by the `Split` of a forced promotion, and by `.forced` while it excludes a
-/// member. Each node has a line `uuid id address kind`. A node of kind `removed` is never admitted again. The file is replaced
-/// atomically. The same text is sent to the other nodes.
+/// The file starts with the line `stamp epoch.version`, followed by the `QuorumPolicy`, by the `Split` of a forced
+/// promotion, and by `.forced` while it excludes a member. Each node has a line `uuid id address kind`. A node of kind
+/// `removed` is never admitted again. The file is replaced atomically. The same text is sent to the other nodes.
 package struct Membership: Sendable {
     /// The reason this node cannot use a list.
     package enum Problem: Error, Equatable {
@@ -59,7 +59,9 @@ package struct Membership: Sendable {
     package var removedMembers: [MemberList.RemovedMember] { list.removedMembers }
 
     /// The UUIDs of the members' data directories.
-    package var memberUUIDs: [NodeID: String] { Dictionary(memberSet.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
+    package var memberUUIDs: [NodeID: String] {
+        Dictionary(memberSet.members.map { ($0.id, $0.uuid) }) { first, _ in first }
+    }
 
     private static func read(_ text: String, _ own: NodeIdentity) throws(Problem) -> MemberList {
         guard let list = parse(text) else { throw .unreadable }
@@ -82,7 +84,8 @@ package struct Membership: Sendable {
             let words = line.split(separator: " ").map(String.init)
             if words.count == 2, words[0] == "stamp" {
                 isForced = words[1].hasSuffix(forcedSuffix)
-                guard let found = MemberSetStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
+                guard let found = MemberSetStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...])
+                else { return nil }
                 stamp = found
                 guard let stated = QuorumPolicy(words: words[1].split(separator: ".")) else { return nil }
                 policy = stated
@@ -101,7 +104,12 @@ package struct Membership: Sendable {
                 members.append(Member(id: id, uuid: words[0], address: address, kind: kind))
             }
         }
-        return MemberList(MemberSet(stamp: stamp, members: members, policy: policy), removed: removed, isForced: isForced, split: split)
+        return MemberList(
+            MemberSet(stamp: stamp, members: members, policy: policy),
+            removed: removed,
+            isForced: isForced,
+            split: split
+        )
     }
 
     package static func text(_ list: MemberList) -> String {
@@ -124,7 +132,9 @@ package struct Membership: Sendable {
         try TextFile.replaceChecksummed(path, with: Self.text(new))
         list = new
         // Rename a list that the operator set aside, so that a missing list file is an error again.
-        if rename(setAsideListPath, path + ".before") != 0, errno != ENOENT { throw SystemError("rename \(setAsideListPath)") }
+        if rename(setAsideListPath, path + ".before") != 0, errno != ENOENT {
+            throw SystemError("rename \(setAsideListPath)")
+        }
     }
 
     /// The decision about a list received from another node.
@@ -136,16 +146,20 @@ package struct Membership: Sendable {
         case refused(Problem)
     }
 
-    /// - Parameter isFromMaster: Whether the list comes from the master that this node follows. If so, an ordinary list replaces one from a
-    ///   forced promotion, even if its stamp is older.
-    package mutating func evaluateOffer(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> OfferDecision {
+    /// - Parameter isFromMaster: Whether the list comes from the master that this node follows. If so, an ordinary list
+    ///   replaces one from a forced promotion, even if its stamp is older.
+    package mutating func evaluateOffer(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false)
+        -> OfferDecision
+    {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }
             let replacesForced =
-                isFromMaster && self.list.isFromForcedPromotion && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
+                isFromMaster && self.list.isFromForcedPromotion
+                && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
             // A node of release 0.3.0 stores and passes on a list without its policy.
             let addsPolicy: Bool =
-                list.memberSet.stamp == memberSet.stamp && memberSet.policy.words.isEmpty && !list.memberSet.policy.words.isEmpty
+                list.memberSet.stamp == memberSet.stamp && memberSet.policy.words.isEmpty
+                && !list.memberSet.policy.words.isEmpty
             guard replacesForced || addsPolicy || list.memberSet.stamp > memberSet.stamp else { return .ignored }
             if let fault = list.validationError(for: own) { throw .fault(fault) }
             return .newer(list)

@@ -13,13 +13,16 @@ extension NodeDirectory {
         package var clusterName: String
         /// The persistent election state: the epoch and the vote.
         package var hardState = HardState.initial
-        /// Whether the node is master or last ran as one, so that its database may hold transactions that no other node has.
+        /// Whether the node is master or last ran as one, so that its database may hold transactions that no other node
+        /// has.
         package var wasMaster = false
         /// Whether other nodes may have received this database's writes before they were durable here.
         package var sentUnsyncedWrites = false
-        /// Whether this node's member list disabled elections while other nodes may still elect under the previous list.
+        /// Whether this node's member list disabled elections while other nodes may still elect under the previous
+        /// list.
         package var othersMayElect = false
-        /// The end of this node's writes as master. The database may not start until it is known whether the cluster's log contains them.
+        /// The end of this node's writes as master. The database may not start until it is known whether the cluster's
+        /// log contains them.
         package var inDoubtWritesEnd: Position?
         /// The kernel's boot ID when the database last ran.
         var bootID: String?
@@ -34,7 +37,8 @@ extension NodeDirectory {
         package var hasPartialBinlog = false
         /// Whether the node was removed from its cluster.
         package var isRemoved = false
-        /// Whether the node gave way after a split. It neither votes nor campaigns until it has caught up with a master.
+        /// Whether the node gave way after a split. It neither votes nor campaigns until it has caught up with a
+        /// master.
         package var yieldedToRival = false
         /// The last forced promotion whose side this node has left.
         package var undonePromotion: WriterID?
@@ -55,25 +59,31 @@ extension NodeDirectory {
 package struct NodeStateFault: Error, CustomStringConvertible {
     package let line: Substring
 
-    package var description: String { line.isEmpty ? "a required key is missing" : "\"\(line.prefix(80))\" is not a valid line" }
+    package var description: String {
+        line.isEmpty ? "a required key is missing" : "\"\(line.prefix(80))\" is not a valid line"
+    }
 }
 
 /// The text format: one `key=value` line for each value that is set. Unknown keys from later versions are ignored.
 extension NodeDirectory.State {
     package var text: String {
         let known = [
-            id.map { "id=\($0)" }, bootID.map { "boot=\($0)" }, inDoubtDDLAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
-            hardState.votedFor.map { "vote=\($0)" }, wasMaster ? "wrote=yes" : nil, sentUnsyncedWrites ? "ahead=yes" : nil,
-            othersMayElect ? "elects=yes" : nil, inDoubtXIDs.map { "xa=\($0)" },
-            inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil, hasMemberList ? "listed=yes" : nil,
-            isRemoved ? "removed=yes" : nil, hasPartialBinlog ? "partial=yes" : nil,
-            yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" }, failoverPausedFor.map { "paused=\($0)" },
+            id.map { "id=\($0)" }, bootID.map { "boot=\($0)" }, inDoubtDDLAfter.map { "doubt=\($0)" },
+            "epoch=\(hardState.epoch)", hardState.votedFor.map { "vote=\($0)" }, wasMaster ? "wrote=yes" : nil,
+            sentUnsyncedWrites ? "ahead=yes" : nil, othersMayElect ? "elects=yes" : nil, inDoubtXIDs.map { "xa=\($0)" },
+            inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil,
+            hasMemberList ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil, hasPartialBinlog ? "partial=yes" : nil,
+            yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" },
+            failoverPausedFor.map { "paused=\($0)" },
         ]
         let afterSplit: [String?] = [
-            undonePromotion.map { "undone=\($0.serverID)" }, unwrittenThrough.map { "unwritten=\($0)" }, cutOffWrites.map { "cutoff=\($0.text)" },
-            sentLimits == SentLimits() ? nil : "sent=\(sentLimits.text)", isCopy ? "copy=yes" : nil,
+            undonePromotion.map { "undone=\($0.serverID)" }, unwrittenThrough.map { "unwritten=\($0)" },
+            cutOffWrites.map { "cutoff=\($0.text)" }, sentLimits == SentLimits() ? nil : "sent=\(sentLimits.text)",
+            isCopy ? "copy=yes" : nil,
         ]
-        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + (known + afterSplit).compactMap { $0 }).map { $0 + "\n" }
+        return
+            (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"]
+            + (known + afterSplit).compactMap { $0 }).map { $0 + "\n" }
             .joined()
     }
 
@@ -81,7 +91,9 @@ extension NodeDirectory.State {
     package init(_ text: String) throws(NodeStateFault) {
         var lines: [Substring: Substring] = [:]
         for line in text.split(separator: "\n") {
-            guard let equals = line.firstIndex(of: "="), lines.updateValue(line[line.index(after: equals)...], forKey: line[..<equals]) == nil else {
+            guard let equals = line.firstIndex(of: "="),
+                lines.updateValue(line[line.index(after: equals)...], forKey: line[..<equals]) == nil
+            else {
                 throw NodeStateFault(line: line)
             }
         }
@@ -90,15 +102,23 @@ extension NodeDirectory.State {
             guard let value = read(text) else { throw NodeStateFault(line: "\(key)=\(text)") }
             return value
         }
-        func flag(_ key: Substring) throws(NodeStateFault) -> Bool { try value(key) { $0 == "yes" ? true : nil } ?? false }
+        func flag(_ key: Substring) throws(NodeStateFault) -> Bool {
+            try value(key) { $0 == "yes" ? true : nil } ?? false
+        }
         /// "-" is the position before the first transaction.
         func position(_ key: Substring) throws(NodeStateFault) -> Position? {
             try value(key) { $0 == "-" ? .start : GTID($0).map { Position($0) } }
         }
         let role = try value("role") { NodeKind(rawValue: String($0)) }
-        guard let uuid = lines["uuid"], !uuid.isEmpty, let role, let cluster = lines["cluster"] else { throw NodeStateFault(line: "") }
+        guard let uuid = lines["uuid"], !uuid.isEmpty, let role, let cluster = lines["cluster"] else {
+            throw NodeStateFault(line: "")
+        }
         self.init(
-            uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, clusterName: String(cluster), bootID: lines["boot"].map { String($0) }
+            uuid: String(uuid),
+            id: try value("id") { NodeID($0) },
+            role: role,
+            clusterName: String(cluster),
+            bootID: lines["boot"].map { String($0) }
         )
         inDoubtDDLAfter = try position("doubt")
         inDoubtXIDs = lines["xa"].map { String($0) }

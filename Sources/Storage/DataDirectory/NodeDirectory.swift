@@ -17,21 +17,30 @@ package import SystemIO
 
         package var description: String {
             switch self {
-            case .inUse(let path): "the data directory \(path) is used by another running ddbnode; stop it, or choose another with --data"
-            case .exported(let path): "ddbnode export has given the database of \(path) to a stock server; a new node needs an empty data directory"
+            case .inUse(let path):
+                "the data directory \(path) is used by another running ddbnode; stop it, or choose another with --data"
+            case .exported(let path):
+                """
+                ddbnode export has given the database of \(path) to a stock server; a new node needs an empty data \
+                directory
+                """
             case .settingMismatch(let path, let what, let found, let wanted):
-                "the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it with that value, "
-                    + "or choose another with --data"
+                """
+                the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it with \
+                that value, or choose another with --data
+                """
             case .unreadable(let path, let why):
                 """
-                \(path) is damaged, or not a ddbnode file: \(why). This node's vote and acknowledged position can't be recovered. \
-                In a cluster run .remove \
-                with its id on the master, empty the data directory and start it: it joins as a new node and takes a snapshot. \
-                A node that was always alone: \
-                remove node.state and members, its database stays
+                \(path) is damaged, or not a ddbnode file: \(why). This node's vote and acknowledged position can't be \
+                recovered. In a cluster run .remove with its id on the master, empty the data directory and start it: \
+                it joins as a new node and takes a snapshot. A node that was always alone: remove node.state and \
+                members, its database stays
                 """
             case .system(let error):
-                "the data directory can't be used: \(error); check that it exists, has space and belongs to the user that runs ddbnode"
+                """
+                the data directory can't be used: \(error); check that it exists, has space and belongs to the user \
+                that runs ddbnode
+                """
             }
         }
 
@@ -64,7 +73,9 @@ package import SystemIO
     private nonisolated static func statePath(_ path: String) -> String { path + "/node.state" }
 
     /// Opens or creates the directory, and locks it until the process exits.
-    package static func open(_ path: String, role: NodeKind, id: NodeID?, cluster: String) throws(Problem) -> NodeDirectory {
+    package static func open(_ path: String, role: NodeKind, id: NodeID?, cluster: String) throws(Problem)
+        -> NodeDirectory
+    {
         let path = try createAndResolve(path)
         let lock = try acquireLock(path)
         guard !FileIO.exists(path + "/" + exportMarker) else { throw .exported(path) }
@@ -72,21 +83,31 @@ package import SystemIO
             let uuid: String
             do { uuid = try Digests.randomHex(16) } catch { throw .system(SystemError("getrandom", EIO)) }
             let directory = NodeDirectory(
-                path: path, state: State(uuid: uuid, id: id ?? defaultID(role), role: role, clusterName: cluster), lock: lock)
+                path: path,
+                state: State(uuid: uuid, id: id ?? defaultID(role), role: role, clusterName: cluster),
+                lock: lock
+            )
             do throws(SystemError) { try directory.save() } catch { throw .system(error) }
             return directory
         }
         guard (state.role == .witness) == (role == .witness) else {
             throw .settingMismatch(path: path, what: "role", is: state.role.rawValue, wanted: role.rawValue)
         }
-        guard state.clusterName == cluster else { throw .settingMismatch(path: path, what: "cluster", is: state.clusterName, wanted: cluster) }
-        if let id, let kept = state.id, id != kept { throw .settingMismatch(path: path, what: "id", is: "\(kept)", wanted: "\(id)") }
-        // The node may have no ID yet, for example if it first ran as a slave that found no master and is now the first master.
+        guard state.clusterName == cluster else {
+            throw .settingMismatch(path: path, what: "cluster", is: state.clusterName, wanted: cluster)
+        }
+        if let id, let kept = state.id, id != kept {
+            throw .settingMismatch(path: path, what: "id", is: "\(kept)", wanted: "\(id)")
+        }
+        // The node may have no ID yet, for example if it first ran as a slave that found no master and is now the first
+        // master.
         var named = state
         if role == .master, state.id == nil { named.role = .master }
         if role == .master { named.id = state.id ?? id ?? defaultID(role) }
         let directory = NodeDirectory(path: path, state: named, lock: lock)
-        if !isChecked || named.id != state.id { do throws(SystemError) { try directory.save() } catch { throw .system(error) } }
+        if !isChecked || named.id != state.id {
+            do throws(SystemError) { try directory.save() } catch { throw .system(error) }
+        }
         return directory
     }
 
@@ -161,9 +182,12 @@ package import SystemIO
     package func store(_ record: InSyncRecord) throws(SystemError) { try store { $0.inSyncRecord = record } }
 
     /// The flag must be durable before the node steps down for a rival master.
-    package func store(gaveWay: Bool) throws(SystemError) { if state.yieldedToRival != gaveWay { try store { $0.yieldedToRival = gaveWay } } }
+    package func store(gaveWay: Bool) throws(SystemError) {
+        if state.yieldedToRival != gaveWay { try store { $0.yieldedToRival = gaveWay } }
+    }
 
-    /// Records in one step that this node gives way after a split, which promotion it leaves, and which writes it gives up.
+    /// Records in one step that this node gives way after a split, which promotion it leaves, and which writes it gives
+    /// up.
     package func storeGivingWay(undoing promotion: WriterID?, _ writes: CutOffWrites?) throws(SystemError) {
         try store {
             $0.yieldedToRival = true
@@ -172,7 +196,9 @@ package import SystemIO
         }
     }
 
-    package func store(unwrittenThrough position: Position) throws(SystemError) { try store { $0.unwrittenThrough = position } }
+    package func store(unwrittenThrough position: Position) throws(SystemError) {
+        try store { $0.unwrittenThrough = position }
+    }
 
     /// The record must be durable before the writes are removed. Nil clears it.
     package func store(cutOff writes: CutOffWrites?) throws(SystemError) {
@@ -186,28 +212,36 @@ package import SystemIO
     }
 
     /// Call this only after the `JournalMark` file is durable.
-    package func storeHasJournalMark() throws(SystemError) { if !state.hasJournalMark { try store { $0.hasJournalMark = true } } }
+    package func storeHasJournalMark() throws(SystemError) {
+        if !state.hasJournalMark { try store { $0.hasJournalMark = true } }
+    }
 
     package func store(pausedFor master: NodeID?) throws(SystemError) {
         if state.failoverPausedFor != master { try store { $0.failoverPausedFor = master } }
     }
 
-    /// Store true before the database omits a transaction from its binlog, and false after the binlog has been replaced.
+    /// Store true before the database omits a transaction from its binlog, and false after the binlog has been
+    /// replaced.
     package func store(hasPartialBinlog: Bool) throws(SystemError) {
         if state.hasPartialBinlog != hasPartialBinlog { try store { $0.hasPartialBinlog = hasPartialBinlog } }
     }
 
     /// A limit must be lifted on disk before the slave receives anything beyond it.
-    package func store(_ limits: SentLimits) throws(SystemError) { if state.sentLimits != limits { try store { $0.sentLimits = limits } } }
+    package func store(_ limits: SentLimits) throws(SystemError) {
+        if state.sentLimits != limits { try store { $0.sentLimits = limits } }
+    }
 
     package func storeIsCopy() throws(SystemError) { try store { $0.isCopy = true } }
 
     package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try store { $0.isRemoved = isRemoved } }
 
     /// Records that a member list exists, so that a missing file is an error from now on.
-    package func storeHasMemberList() throws(SystemError) { if !state.hasMemberList { try store { $0.hasMemberList = true } } }
+    package func storeHasMemberList() throws(SystemError) {
+        if !state.hasMemberList { try store { $0.hasMemberList = true } }
+    }
 
-    /// Records whether other nodes may still hold elections. The caller must set it before it stores a member list that disables them.
+    /// Records whether other nodes may still hold elections. The caller must set it before it stores a member list that
+    /// disables them.
     package func store(othersMayElect: Bool) throws(SystemError) {
         if state.othersMayElect != othersMayElect { try store { $0.othersMayElect = othersMayElect } }
     }
@@ -223,12 +257,16 @@ package import SystemIO
     }
 
     /// Records that everything another node may have received is durable here.
-    package func clearSentUnsyncedWrites() throws(SystemError) { if state.sentUnsyncedWrites { try store { $0.sentUnsyncedWrites = false } } }
+    package func clearSentUnsyncedWrites() throws(SystemError) {
+        if state.sentUnsyncedWrites { try store { $0.sentUnsyncedWrites = false } }
+    }
 
-    /// Whether a power failure may have lost transactions here that other nodes have. New writes would then reuse those GTIDs.
+    /// Whether a power failure may have lost transactions here that other nodes have. New writes would then reuse those
+    /// GTIDs.
     package var mayHaveLostSentWrites: Bool { state.sentUnsyncedWrites && machineRestarted }
 
-    /// Records that the journal holds all of the former master's writes, up to `position`. Nil means that the database matches the cluster's log.
+    /// Records that the journal holds all of the former master's writes, up to `position`. Nil means that the database
+    /// matches the cluster's log.
     package func store(unsettled position: Position?) throws(SystemError) {
         guard state.wasMaster || state.inDoubtWritesEnd != position else { return }
         try store {
@@ -257,7 +295,8 @@ package import SystemIO
         try store { $0.bootID = Self.currentBootID }
     }
 
-    /// Keeps the position stored until the in-doubt DDL statement after it is applied, because the database may crash again before that.
+    /// Keeps the position stored until the in-doubt DDL statement after it is applied, because the database may crash
+    /// again before that.
     package func store(doubtAfter position: Position?) throws(SystemError) {
         guard state.inDoubtDDLAfter != position else { return }
         try store { $0.inDoubtDDLAfter = position }

@@ -27,9 +27,12 @@ package enum TextFile {
     }
 
     /// Returns nil if the file does not exist. A file larger than `bytesMax` is an error and is not truncated.
-    package static func read(_ path: String) throws(SystemError) -> String? { try readBytes(path).map { String(decoding: $0, as: UTF8.self) } }
+    package static func read(_ path: String) throws(SystemError) -> String? {
+        try readBytes(path).map { String(decoding: $0, as: UTF8.self) }
+    }
 
-    /// Reads a file written by `replaceChecksummed`, or by a release without checksums. Returns nil if the file does not exist.
+    /// Reads a file written by `replaceChecksummed`, or by a release without checksums. Returns nil if the file does
+    /// not exist.
     package static func readChecksummed(_ path: String) throws(Problem) -> Content? {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }
@@ -42,7 +45,9 @@ package enum TextFile {
         return .unchecked(String(decoding: bytes, as: UTF8.self))
     }
 
-    private static func readBytes(_ path: String) throws(SystemError) -> [UInt8]? { try FileIO.readAll(path, bytesMax: bytesMax) }
+    private static func readBytes(_ path: String) throws(SystemError) -> [UInt8]? {
+        try FileIO.readAll(path, bytesMax: bytesMax)
+    }
 
     /// Like `replace`, but prepends a line with the length and checksum.
     package static func replaceChecksummed(_ path: String, with text: String) throws(SystemError) {
@@ -50,7 +55,9 @@ package enum TextFile {
     }
 
     /// Replaces the file atomically and durably. A crash leaves the old content or the new, never a mix.
-    package static func replace(_ path: String, with text: String) throws(SystemError) { try replace(path, withBytes: Array(text.utf8)) }
+    package static func replace(_ path: String, with text: String) throws(SystemError) {
+        try replace(path, withBytes: Array(text.utf8))
+    }
 
     package static func replace(_ path: String, withBytes bytes: [UInt8]) throws(SystemError) {
         let new = path + ".new"

@@ -12,14 +12,20 @@ import SystemIO
 
 /// The node's copy of the cluster's log, wherever it is stored.
 ///
-/// A master writes the log to its database's binlog, and a slave receives it into its journal. Older files of both kinds are in `retained`.
-/// Read the log with `committedTransactions`, and keep it from being purged with `retainLog`.
+/// A master writes the log to its database's binlog, and a slave receives it into its journal. Older files of both
+/// kinds are in `retained`. Read the log with `committedTransactions`, and keep it from being purged with `retainLog`.
 @LoopActor package final class ReplicationLog {
     package var settings: ReplicationSettings
     /// Nil unless the database is a replica of the journal, as on a slave and during a takeover.
     package private(set) var journal: Journal?
     package private(set) lazy var binlogPurge = BinlogPurge(self)
-    package private(set) lazy var crashRecovery: CrashRecovery = CrashRecovery(loop, database, directory, binlogDirectory: binlogDirectory, log: log)
+    package private(set) lazy var crashRecovery: CrashRecovery = CrashRecovery(
+        loop,
+        database,
+        directory,
+        binlogDirectory: binlogDirectory,
+        log: log
+    )
     let loop: EventLoop
     let log: NodeLog
     let directory: NodeDirectory
@@ -32,7 +38,13 @@ import SystemIO
     /// After a restart, readers of the binlog get this time to reconnect.
     private static let reconnectGraceMs: Int = 120_000
 
-    package init(_ loop: EventLoop, _ directory: NodeDirectory, _ database: LocalDatabase, _ settings: ReplicationSettings, log: NodeLog) {
+    package init(
+        _ loop: EventLoop,
+        _ directory: NodeDirectory,
+        _ database: LocalDatabase,
+        _ settings: ReplicationSettings,
+        log: NodeLog
+    ) {
         self.loop = loop
         self.directory = directory
         self.database = database
@@ -49,43 +61,55 @@ import SystemIO
 
     // MARK: Reading
 
-    /// Reads the transactions after `position` that a quorum has, and follows the log as it grows. No failover can undo them.
+    /// Reads the transactions after `position` that a quorum has, and follows the log as it grows. No failover can undo
+    /// them.
     ///
     /// A slave's binlog must be complete first, and `committedFile` has what precedes it.
     ///
     /// - Parameter readerID: a server ID that no node and no other reader of this database uses.
     package func committedTransactions(
-        after position: Position, readerID: UInt32, consume: @escaping CommittedLogReader.Consumer, failed: @escaping @LoopActor (String) -> Void
+        after position: Position,
+        readerID: UInt32,
+        consume: @escaping CommittedLogReader.Consumer,
+        failed: @escaping @LoopActor (String) -> Void
     ) -> CommittedLogReader {
         CommittedLogReader(self, after: position, readerID: readerID, consume: consume, failed: failed)
     }
 
-    /// Returns the retained file or the journal file that has the transaction after `position`, limited to applied transactions.
+    /// Returns the retained file or the journal file that has the transaction after `position`, limited to applied
+    /// transactions.
     package func committedFile(after position: Position) -> LogFile? {
         if let file = retained.file(after: position) { return file }
         let applied = database.appliedPosition.value
-        guard let file = journalFiles.first(where: { $0.startsAfter <= position && position < min($0.end, applied) }) else { return nil }
+        guard let file = journalFiles.first(where: { $0.startsAfter <= position && position < min($0.end, applied) })
+        else { return nil }
         return LogFile(path: file.path, after: file.startsAfter, end: min(file.end, applied))
     }
 
     private var journalFiles: [LogFile] {
         guard let journal else { return [] }
-        return journal.index.segments.map { LogFile(path: JournalFiles.path(journal.directory, $0), after: $0.startsAfter, end: $0.lastPosition) }
+        return journal.index.segments.map {
+            LogFile(path: JournalFiles.path(journal.directory, $0), after: $0.startsAfter, end: $0.lastPosition)
+        }
     }
 
     /// Records that a client reads the database's binlog, or asks about it.
-    package func recordBinlogUse() { binlogNeededUntilMs = EventLoop.nowMs() + max(settings.binlogRetentionMs, Self.reconnectGraceMs) }
+    package func recordBinlogUse() {
+        binlogNeededUntilMs = EventLoop.nowMs() + max(settings.binlogRetentionMs, Self.reconnectGraceMs)
+    }
 
     // MARK: Retention
 
-    /// Keeps the transactions after `position()` until the pin is released. Only `replication.binlogBytesMax` overrides a pin.
+    /// Keeps the transactions after `position()` until the pin is released. Only `replication.binlogBytesMax` overrides
+    /// a pin.
     package func retainLog(_ position: @escaping @LoopActor () -> Position) -> RetentionPin {
         let pin = RetentionPin(self, position)
         pins.append(pin)
         return pin
     }
 
-    /// Restarts retention when the node changes role. `peers` returns the lowest position that another node may resume from.
+    /// Restarts retention when the node changes role. `peers` returns the lowest position that another node may resume
+    /// from.
     package func beginRetention(forPeers peers: @escaping @LoopActor () -> Position) {
         retentionForPeers?.release()
         // Start a new `BinlogPurge`, because a rollback may have replaced the files whose positions the old one cached.
@@ -100,7 +124,9 @@ import SystemIO
 
     /// Retains the part of a stopped database's binlog that precedes the journal.
     package func retainBinlogFiles() {
-        guard !directory.state.hasPartialBinlog, let journal, let files = try? BinlogFiles(binlogDirectory) else { return }
+        guard !directory.state.hasPartialBinlog, let journal, let files = try? BinlogFiles(binlogDirectory) else {
+            return
+        }
         retain(files.logFiles(upTo: journal.index.startsAfter ?? journal.writtenPosition))
     }
 
@@ -110,7 +136,10 @@ import SystemIO
     private func retain(_ files: [LogFile]) {
         guard database.isPrivate else { return }
         do throws(JournalProblem) { try retained.add(files, nowMs: EventLoop.nowMs()) } catch {
-            log.warning("a file of the log could not be retained, so a node that needs it takes a snapshot", ["error": "\(error)"])
+            log.warning(
+                "a file of the log could not be retained, so a node that needs it takes a snapshot",
+                ["error": "\(error)"]
+            )
         }
     }
 
@@ -121,16 +150,25 @@ import SystemIO
 
     package func openJournal(done: @escaping @LoopActor @Sendable (Result<Journal, JournalProblem>) -> Void) {
         let path = directory.path + "/journal"
-        Journal.open(loop, directory: path, segmentBytes: settings.journalSegmentBytes, isMarked: directory.state.hasJournalMark) { [self] result in
+        Journal.open(
+            loop,
+            directory: path,
+            segmentBytes: settings.journalSegmentBytes,
+            isMarked: directory.state.hasJournalMark
+        ) { [self] result in
             journal = try? result.get()
             done(result)
         }
     }
 
-    /// Replaces the binlog of a stopped replica by an empty one that continues `history`, and is complete from there on.
+    /// Replaces the binlog of a stopped replica by an empty one that continues `history`, and is complete from there
+    /// on.
     package func restartBinlog(after history: LogHistory, done: @escaping @LoopActor (String?) -> Void) {
-        // The server numbers its next file after the highest one in the directory. A reader's former coordinates thus never name a new file.
-        let numbers = ((try? DiskFile.names(in: binlogDirectory)) ?? []).compactMap { Int($0.trimmingPrefix("binlog.")) }
+        // The server numbers its next file after the highest one in the directory. A reader's former coordinates thus
+        // never name a new file.
+        let numbers = ((try? DiskFile.names(in: binlogDirectory)) ?? []).compactMap {
+            Int($0.trimmingPrefix("binlog."))
+        }
         let placeholder = "\(binlogDirectory)/binlog.\((numbers.max() ?? 0) + 1)"
         if mknod(placeholder, S_IFREG | 0o600, 0) != 0 { return done("\(SystemError("mknod \(placeholder)"))") }
         database.restartBinlog(state: history.gtidState.suffix(JournalFiles.headerWritersMax)) { [self] result in

@@ -5,11 +5,14 @@ import LoadGeneratorCore
 /// `loadgen await`: until an answer is as wanted.
 struct AwaitCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "await", abstract: "Ask again and again, connecting again where need be, until the answer is the wanted one.",
+        commandName: "await",
+        abstract: "Ask again and again, connecting again where need be, until the answer is the wanted one.",
         discussion: """
-            Tells when that was on the system's clock, so that a script can count from what it did before. Where answers are positions, tells
+            Tells when that was on the system's clock, so that a script can count from what it did before. Where \
+            answers are positions, tells
             also how fast the sequence grew from the first answer on.
-            """)
+            """
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -60,7 +63,8 @@ struct AwaitCommand: ParsableCommand {
         var report = Report()
         report.add("waited_s", .measure(Double(now - from) / 1e9))
         report.add("at_us", .count(systemMicroseconds()))
-        guard let first, let begin = first.sequence, let end = answer.flatMap({ Sample($0).sequence }), end > begin else { return report }
+        guard let first, let begin = first.sequence, let end = answer.flatMap({ Sample($0).sequence }), end > begin
+        else { return report }
         report.add("first_sequence", .count(begin))
         report.add("per_s", .measure(Double(end - begin) * 1e9 / Double(now - first.atNs)))
         return report

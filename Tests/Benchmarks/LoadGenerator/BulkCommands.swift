@@ -5,7 +5,9 @@ import LoadGeneratorCore
 /// `loadgen stall`: a client that stops reading.
 struct StallCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "stall", abstract: "Ask for a long result, read a little of it, then read no more for a while, and reset the connection.")
+        commandName: "stall",
+        abstract: "Ask for a long result, read a little of it, then read no more for a while, and reset the connection."
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -38,7 +40,9 @@ struct StallCommand: ParsableCommand {
 /// `loadgen statement`: one that is long.
 struct StatementCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "statement", abstract: "Send one statement of so many bytes, and see that the database had all of it.")
+        commandName: "statement",
+        abstract: "Send one statement of so many bytes, and see that the database had all of it."
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -67,7 +71,9 @@ struct StatementCommand: ParsableCommand {
 /// `loadgen transaction`: one that is large.
 struct TransactionCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "transaction", abstract: "Insert so many bytes in one transaction, in rows of a million.")
+        commandName: "transaction",
+        abstract: "Insert so many bytes in one transaction, in rows of a million."
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions

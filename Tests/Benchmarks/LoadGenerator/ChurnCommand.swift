@@ -5,7 +5,10 @@ import LoadGeneratorCore
 /// `loadgen churn`: clients that come and break off.
 struct ChurnCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "churn", abstract: "Open connections at a fixed rate and reset each: at once, with a request under way, or after its answer.")
+        commandName: "churn",
+        abstract:
+            "Open connections at a fixed rate and reset each: at once, with a request under way, or after its answer."
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -13,8 +16,15 @@ struct ChurnCommand: ParsableCommand {
     @Option(help: "Connections a second, 1 to 2000.") var rate = 200
     @Option(help: "How long, up to 3600.") var seconds = 60.0
     @Option(help: "What is asked on two of three.") var sql = "SELECT 1"
-    @Option(help: "Instead begin a TLS handshake on each, never end it, and keep so many open, up to 50000.") var halfOpen = 0
-    @Flag(help: "Instead send each the same TLS ClientHello, and wait for the answer: the node does all its arithmetic, and this side none.")
+    @Option(help: "Instead begin a TLS handshake on each, never end it, and keep so many open, up to 50000.")
+    var halfOpen = 0
+    @Flag(
+        help:
+            """
+            Instead send each the same TLS ClientHello, and wait for the answer: the node does all its arithmetic, and \
+            this side none.
+            """
+    )
     var hello = false
 
     func validate() throws {
@@ -37,7 +47,13 @@ struct ChurnCommand: ParsableCommand {
             let number = schedule.taken
             guard let start = schedule.takeDue(nowNs: monotonicNs()) else { continue }
             do throws(Failure) {
-                if let greeting { try greet(greeting) } else if halfOpen > 0 { try comeAndStay(among: &held) } else { try comeAndGo(number) }
+                if let greeting {
+                    try greet(greeting)
+                } else if halfOpen > 0 {
+                    try comeAndStay(among: &held)
+                } else {
+                    try comeAndGo(number)
+                }
                 latency.record(monotonicNs() - start)
             } catch {
                 // The signal that ends the run interrupts the call under way.
@@ -82,7 +98,13 @@ struct ChurnCommand: ParsableCommand {
         }
     }
 
-    private func show(_ opened: UInt64, in seconds: Double, _ latency: Histogram, _ failed: UInt64, _ firstFailure: String?) throws {
+    private func show(
+        _ opened: UInt64,
+        in seconds: Double,
+        _ latency: Histogram,
+        _ failed: UInt64,
+        _ firstFailure: String?
+    ) throws {
         var report = Report()
         report.add("opened", .count(opened))
         report.add("seconds", .measure(seconds))

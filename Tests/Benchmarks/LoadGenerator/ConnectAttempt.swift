@@ -35,7 +35,9 @@ struct OpenSocket {
     }
 
     /// With the key exchange that OpenSSL prefers by itself, whatever this system does.
-    private static let clientTLS = Result { () throws(TransportError) in try TLSContext.forOutgoingToServer(groups: "X25519") }
+    private static let clientTLS = Result { () throws(TransportError) in
+        try TLSContext.forOutgoingToServer(groups: "X25519")
+    }
     /// Of a buffer that `receive` is given: the rest is for what comes out of it.
     private static let wirePart = 3
 
@@ -53,13 +55,19 @@ struct OpenSocket {
             var wire: [UInt8] = []
             try transport.beginHandshake(into: &wire)
             while true {
-                guard send(descriptor, wire, wire.count, Int32(MSG_NOSIGNAL)) == wire.count else { throw Failure.ofCall("send") }
+                guard send(descriptor, wire, wire.count, Int32(MSG_NOSIGNAL)) == wire.count else {
+                    throw Failure.ofCall("send")
+                }
                 if transport.isHandshakeComplete { return transport }
                 wire = []
                 let count = recv(descriptor, buffer.baseAddress, 16 << 10, 0)
                 guard count > 0 else { throw Failure("the handshake was cut off") }
                 let room = UnsafeMutableRawBufferPointer(rebasing: buffer[(16 << 10)...])
-                _ = try transport.decrypt(UnsafeRawBufferPointer(rebasing: buffer[..<count]), into: room, answering: &wire)
+                _ = try transport.decrypt(
+                    UnsafeRawBufferPointer(rebasing: buffer[..<count]),
+                    into: room,
+                    answering: &wire
+                )
             }
         } catch let failure as Failure {
             close(descriptor)
@@ -122,7 +130,16 @@ struct OpenSocket {
         case .folder, .encrypted: throw Failure("a node is not logged in to")
         case .server(let port), .node(let port):
             _ = ddb_option_uint(mysql, MYSQL_OPT_PROTOCOL, UInt32(MYSQL_PROTOCOL_TCP.rawValue))
-            connected = mysql_real_connect(mysql, "127.0.0.1", account.user, account.password, nil, UInt32(port), nil, 0)
+            connected = mysql_real_connect(
+                mysql,
+                "127.0.0.1",
+                account.user,
+                account.password,
+                nil,
+                UInt32(port),
+                nil,
+                0
+            )
         }
         guard connected != nil else {
             let failure = Failure("login: \(String(cString: mysql_error(mysql)))")
@@ -163,7 +180,9 @@ func connectLoopback(_ descriptor: Int32, _ port: UInt16) -> Int32 {
     address.sin_port = port.bigEndian
     address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
     return withUnsafePointer(to: &address) { pointer in
-        pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+        pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+            connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+        }
     }
 }
 

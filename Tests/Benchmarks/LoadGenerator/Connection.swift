@@ -47,7 +47,12 @@ final class Connection {
     func flush() {
         while isOpen, sentBytes < outgoing.count {
             let count = outgoing.withUnsafeBytes { bytes in
-                send(socket.descriptor, bytes.baseAddress?.advanced(by: sentBytes), bytes.count - sentBytes, Int32(MSG_NOSIGNAL))
+                send(
+                    socket.descriptor,
+                    bytes.baseAddress?.advanced(by: sentBytes),
+                    bytes.count - sentBytes,
+                    Int32(MSG_NOSIGNAL)
+                )
             }
             if count >= 0 {
                 sentBytes += count

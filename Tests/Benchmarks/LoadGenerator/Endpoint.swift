@@ -66,5 +66,9 @@ struct OutputOptions: ParsableArguments {
 
 /// The help of an address argument.
 let addressHelp = ArgumentHelp(
-    "node:<port>, tls:<port> (a node by TLS), server:<port> (all on 127.0.0.1), folder:<path> of a node's data, or socket:<path> of a server.",
-    valueName: "address")
+    """
+    node:<port>, tls:<port> (a node by TLS), server:<port> (all on 127.0.0.1), folder:<path> of a node's data, or \
+    socket:<path> of a server.
+    """,
+    valueName: "address"
+)

@@ -5,8 +5,10 @@ import LoadGeneratorCore
 /// `loadgen idle`: many connections that do nothing.
 struct IdleCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "idle", abstract: "Open connections, ask one question on each, and hold them until SIGTERM.",
-        discussion: "Prints \"ready\" when all are there, and at the end how many were lost meanwhile.")
+        commandName: "idle",
+        abstract: "Open connections, ask one question on each, and hold them until SIGTERM.",
+        discussion: "Prints \"ready\" when all are there, and at the end how many were lost meanwhile."
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -64,7 +66,9 @@ private final class IdleHerd {
     private func takeAnswers() throws(Failure) {
         let until = monotonicNs() + nanoseconds(Self.answerSeconds)
         while unanswered > 0 {
-            guard monotonicNs() < until else { throw Failure("\(unanswered) connections got no answer in \(Self.answerSeconds) s") }
+            guard monotonicNs() < until else {
+                throw Failure("\(unanswered) connections got no answer in \(Self.answerSeconds) s")
+            }
             try poller.wait(untilNs: until) { (ready: Poller.Readiness) throws(Failure) in handle(ready) }
             if let failure { throw failure }
         }

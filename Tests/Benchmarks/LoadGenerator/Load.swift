@@ -56,7 +56,9 @@ final class Load {
         measureFromNs = start + nanoseconds(plan.warmupSeconds)
         sendUntilNs = measureFromNs + nanoseconds(plan.seconds)
         giveUpNs = sendUntilNs + nanoseconds(LoadPlan.drainSeconds)
-        schedule = plan.perSecond.map { OpenLoopSchedule(startNs: start, perSecond: $0, seconds: plan.warmupSeconds + plan.seconds) }
+        schedule = plan.perSecond.map {
+            OpenLoopSchedule(startNs: start, perSecond: $0, seconds: plan.warmupSeconds + plan.seconds)
+        }
         free = Ring(capacity: plan.connections * plan.depth)
     }
 
@@ -150,7 +152,8 @@ final class Load {
         }
     }
 
-    /// At a fixed rate each request that was due in time counts, however late it is answered; else each answer that came in time.
+    /// At a fixed rate each request that was due in time counts, however late it is answered; else each answer that
+    /// came in time.
     private func count(_ start: UInt64, _ now: UInt64) {
         let isInTime = now >= measureFromNs && now < sendUntilNs
         if isInTime { answeredInTime += 1 }

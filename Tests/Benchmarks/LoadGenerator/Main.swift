@@ -5,16 +5,21 @@ import Glibc
 struct LoadGenerator: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "loadgen",
-        abstract: "Load for nodes and for MariaDB servers, in the same loop over either protocol. Talks to this machine only.",
+        abstract:
+            """
+            Load for nodes and for MariaDB servers, in the same loop over either protocol. Talks to this machine only.
+            """,
         discussion: """
             Every run is bounded in time. Figures go to standard output, a line each or as one line of JSON.
 
             EXIT CODES: 0 all went well, 1 something failed (the figures tell what), 2 wrong command line
             """,
         subcommands: [
-            RunCommand.self, IdleCommand.self, ChurnCommand.self, VisibleCommand.self, AwaitCommand.self, StallCommand.self,
-            StatementCommand.self, TransactionCommand.self, FreePortCommand.self, NetworkCommand.self, SummarizeCommand.self,
-        ])
+            RunCommand.self, IdleCommand.self, ChurnCommand.self, VisibleCommand.self, AwaitCommand.self,
+            StallCommand.self, StatementCommand.self, TransactionCommand.self, FreePortCommand.self,
+            NetworkCommand.self, SummarizeCommand.self,
+        ]
+    )
 }
 
 @main

@@ -6,11 +6,13 @@ import Synchronization
 /// `loadgen network`: a router with delays between tunnel devices. It needs no netem, which some kernels lack.
 struct NetworkCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "network", abstract: "Create tunnel devices, and pass IPv4 packets between them after a delay. It needs root.",
+        commandName: "network",
+        abstract: "Create tunnel devices, and pass IPv4 packets between them after a delay. It needs root.",
         discussion: """
-            The last byte of a packet's destination is the number of its device, counted from 1. SIGUSR1 moves the last device far away, and \
-            SIGUSR2 brings it back. The devices end with the process.
-            """)
+            The last byte of a packet's destination is the number of its device, counted from 1. SIGUSR1 moves the \
+            last device far away, and SIGUSR2 brings it back. The devices end with the process.
+            """
+    )
 
     private struct Packet {
         let dueNs: UInt64
@@ -36,7 +38,9 @@ struct NetworkCommand: ParsableCommand {
 
     func run() throws {
         EarlyEnd.watchSignals()
-        for number in [SIGUSR1, SIGUSR2] { signal(number) { NetworkCommand.isFar.store($0 == SIGUSR1, ordering: .relaxed) } }
+        for number in [SIGUSR1, SIGUSR2] {
+            signal(number) { NetworkCommand.isFar.store($0 == SIGUSR1, ordering: .relaxed) }
+        }
         let devices: [Int32] = try names.map(Self.createDevice)
         let poller: Poller = try Poller()
         for (index, device) in devices.enumerated() { try poller.add(device, token: index) }
@@ -47,11 +51,15 @@ struct NetworkCommand: ParsableCommand {
         while monotonicNs() < endNs, !EarlyEnd.isWanted {
             try poller.wait(untilNs: paths.reduce(endNs) { min($0, $1.oldest?.dueNs ?? endNs) }) { ready in
                 let count: Int = read(devices[ready.token], &buffer, buffer.count)
-                guard count >= 20, buffer[0] >> 4 == 4, case let target = Int(buffer[19]) - 1, devices.indices.contains(target) else { return }
+                guard count >= 20, buffer[0] >> 4 == 4, case let target = Int(buffer[19]) - 1,
+                    devices.indices.contains(target)
+                else { return }
                 let isFar: Bool = max(target, ready.token) == devices.count - 1 && Self.isFar.load(ordering: .relaxed)
                 let dueNs: UInt64 = monotonicNs() + nanoseconds((isFar ? farMs : nearMs) / 2000)
                 guard paths[isFar ? 1 : 0].count < Self.queuedCountMax else { return }
-                paths[isFar ? 1 : 0].append(Packet(dueNs: dueNs, device: devices[target], bytes: Array(buffer[..<count])))
+                paths[isFar ? 1 : 0].append(
+                    Packet(dueNs: dueNs, device: devices[target], bytes: Array(buffer[..<count]))
+                )
             }
             for index in paths.indices {
                 while paths[index].oldest?.dueNs ?? .max <= monotonicNs(), let packet = paths[index].popFirst() {

@@ -27,7 +27,9 @@ final class Poller {
     }
 
     func add(_ socket: Int32, token: Int) throws(Failure) {
-        guard ddb_epoll_set(descriptor, EPOLL_CTL_ADD, socket, EPOLLIN.rawValue, UInt64(token)) == 0 else { throw .ofCall("epoll_ctl") }
+        guard ddb_epoll_set(descriptor, EPOLL_CTL_ADD, socket, EPOLLIN.rawValue, UInt64(token)) == 0 else {
+            throw .ofCall("epoll_ctl")
+        }
     }
 
     func change(_ socket: Int32, token: Int, writable: Bool) {
@@ -47,7 +49,13 @@ final class Poller {
         for index in 0..<max(0, Int(count)) {
             let event = events[index]
             let readable = event.events & ~EPOLLOUT.rawValue != 0
-            try handle(Readiness(token: Int(event.data.u64), isReadable: readable, isWritable: event.events & EPOLLOUT.rawValue != 0))
+            try handle(
+                Readiness(
+                    token: Int(event.data.u64),
+                    isReadable: readable,
+                    isWritable: event.events & EPOLLOUT.rawValue != 0
+                )
+            )
         }
     }
 }

@@ -10,8 +10,14 @@ struct RunCommand: ParsableCommand {
     }
 
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Ask over many connections, and measure throughput and latency.",
-        discussion: "At a fixed --rate latency counts from the time a request was due, so that a pause of the server shows in all it held up.")
+        commandName: "run",
+        abstract: "Ask over many connections, and measure throughput and latency.",
+        discussion:
+            """
+            At a fixed --rate latency counts from the time a request was due, so that a pause of the server shows in \
+            all it held up.
+            """
+    )
 
     @Argument(help: addressHelp) var address: Endpoint
     @OptionGroup var login: AccountOptions
@@ -22,7 +28,13 @@ struct RunCommand: ParsableCommand {
     @Option(help: "How many rows it has.") var rows: UInt64 = 100_000
     @Option(help: "1 to 15000.") var connections = 16
     @Option(help: "Requests under way on a connection, 1 to 1024.") var depth = 1
-    @Option(help: "Requests a second over all connections, 1 to 1000000; without it each connection asks as fast as it is answered.")
+    @Option(
+        help:
+            """
+            Requests a second over all connections, 1 to 1000000; without it each connection asks as fast as it is \
+            answered.
+            """
+    )
     var rate: Int?
     @Option(help: "How long to measure, up to 3600.") var seconds = 5.0
     @Option(help: "How long to run before that, up to 60.") var warmupSeconds = 1.0
@@ -53,12 +65,22 @@ struct RunCommand: ParsableCommand {
             case .sql: .fixed(sql: sql)
             }
         return LoadPlan(
-            endpoint: address, account: login.account, workload: Workload(kind, table: table, seed: monotonicNs()), connections: connections,
-            depth: depth, perSecond: rate, seconds: seconds, warmupSeconds: warmupSeconds, requestsMax: requests ?? .max)
+            endpoint: address,
+            account: login.account,
+            workload: Workload(kind, table: table, seed: monotonicNs()),
+            connections: connections,
+            depth: depth,
+            perSecond: rate,
+            seconds: seconds,
+            warmupSeconds: warmupSeconds,
+            requestsMax: requests ?? .max
+        )
     }
 }
 
 /// Refuses a number out of bounds as a mistake on the command line.
 func requireRange<Number: Comparable>(_ number: Number, _ range: ClosedRange<Number>, _ name: String) throws {
-    guard range.contains(number) else { throw ValidationError("\(name) must be \(range.lowerBound) to \(range.upperBound), is \(number)") }
+    guard range.contains(number) else {
+        throw ValidationError("\(name) must be \(range.lowerBound) to \(range.upperBound), is \(number)")
+    }
 }

@@ -4,7 +4,10 @@ import LoadGeneratorCore
 
 /// `loadgen free-port`: for a server that must be told its port.
 struct FreePortCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "free-port", abstract: "Print a port of 127.0.0.1 that nobody listens on.")
+    static let configuration = CommandConfiguration(
+        commandName: "free-port",
+        abstract: "Print a port of 127.0.0.1 that nobody listens on."
+    )
 
     func run() throws {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
@@ -27,7 +30,9 @@ struct FreePortCommand: ParsableCommand {
 /// `loadgen summarize`: the tables of a benchmark.
 struct SummarizeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "summarize", abstract: "Make tables of measurements read from standard input, a line an item (see Measurements.swift).")
+        commandName: "summarize",
+        abstract: "Make tables of measurements read from standard input, a line an item (see Measurements.swift)."
+    )
 
     @Flag(help: "As JSON; otherwise as Markdown.") var json = false
 

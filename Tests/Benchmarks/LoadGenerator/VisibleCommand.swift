@@ -5,14 +5,19 @@ import LoadGeneratorCore
 /// `loadgen visible`: from a commit on the master to its sight on a slave.
 struct VisibleCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "visible", abstract: "Write numbers on a master at a fixed rate, and look for them on a slave.",
+        commandName: "visible",
+        abstract: "Write numbers on a master at a fixed rate, and look for them on a slave.",
         discussion: """
-            One connection writes, so that the numbers are committed in their order; another asks the slave for the largest one, again and again.
-            Latency is from the master's answer to the slave's, and 0 where the slave was faster; with the prefix "sent_" from the time the
+            One connection writes, so that the numbers are committed in their order; another asks the slave for the \
+            largest one, again and again.
+            Latency is from the master's answer to the slave's, and 0 where the slave was faster; with the prefix \
+            "sent_" from the time the
             write was due. What the slave's answer takes, and --poll-us, are part of it.
-            """)
+            """
+    )
 
-    @Argument(help: ArgumentHelp("The master: node:<port>, server:<port> or socket:<path>.", valueName: "master")) var master: Endpoint
+    @Argument(help: ArgumentHelp("The master: node:<port>, server:<port> or socket:<path>.", valueName: "master"))
+    var master: Endpoint
     @Argument(help: ArgumentHelp("The slave.", valueName: "slave")) var slave: Endpoint
     @OptionGroup var login: AccountOptions
     @OptionGroup var output: OutputOptions
@@ -69,7 +74,13 @@ private final class VisibilityWatch {
         table = command.table
         pollNs = UInt64(command.pollUs) * 1000
         poller = try Poller()
-        writer = try Connection(command.master, command.login.account, poller, token: Self.writerToken, depth: Self.writesUnderWayMax)
+        writer = try Connection(
+            command.master,
+            command.login.account,
+            poller,
+            token: Self.writerToken,
+            depth: Self.writesUnderWayMax
+        )
         reader = try Connection(command.slave, command.login.account, poller, token: Self.writerToken + 1, depth: 1)
         look = Workload(.fixed(sql: "SELECT MAX(seq) FROM \(command.table)"), table: "", seed: 1)
         let start = monotonicNs()
@@ -84,7 +95,9 @@ private final class VisibilityWatch {
             let now = monotonicNs()
             writeWhatIsDue(now)
             lookIfDue(now)
-            if now >= giveUpNs || schedule.nextDueNs == nil && seen == writes.count && answered == writes.count { break }
+            if now >= giveUpNs || schedule.nextDueNs == nil && seen == writes.count && answered == writes.count {
+                break
+            }
             try poller.wait(untilNs: nextTurnNs(now)) { (ready: Poller.Readiness) throws(Failure) in handle(ready) }
             if let failure { throw failure }
             guard writer.isOpen, reader.isOpen else { throw Failure("a connection was closed") }
@@ -103,7 +116,11 @@ private final class VisibilityWatch {
 
     private func writeWhatIsDue(_ now: UInt64) {
         while writer.underWay < Self.writesUnderWayMax, let due = schedule.takeDue(nowNs: now) {
-            var insert = Workload(.fixed(sql: "INSERT INTO \(table) VALUES (\(base + UInt64(writes.count)))"), table: "", seed: 1)
+            var insert = Workload(
+                .fixed(sql: "INSERT INTO \(table) VALUES (\(base + UInt64(writes.count)))"),
+                table: "",
+                seed: 1
+            )
             writes.append(Write(dueNs: due))
             writer.ask(&insert, startNs: due)
             writer.flush()

@@ -1,4 +1,5 @@
-/// Counts durations by size: each power of two is split into 128 equal buckets, so a value read back is at most 1/128 (0.8 %) too high.
+/// Counts durations by size: each power of two is split into 128 equal buckets, so a value read back is at most 1/128
+/// (0.8 %) too high.
 ///
 /// After Gil Tene's HdrHistogram. A fixed 59 KB, whatever is recorded.
 package struct Histogram: Sendable {

@@ -66,7 +66,9 @@ package struct Measurements: Sendable {
     package init(_ text: String) throws(Unreadable) {
         for line in text.split(separator: "\n") {
             let fields = line.split(separator: "\t", omittingEmptySubsequences: false).map { String($0) }
-            guard let kind = fields.first, take(kind, Array(fields.dropFirst())) else { throw Unreadable(line: String(line)) }
+            guard let kind = fields.first, take(kind, Array(fields.dropFirst())) else {
+                throw Unreadable(line: String(line))
+            }
         }
     }
 
@@ -76,7 +78,8 @@ package struct Measurements: Sendable {
         case ("row", 6): return takeRow(fields)
         case ("value", 4): return takeValue(fields)
         case ("cost", 4): return takeCost(fields)
-        case ("limit", 4): limits.append(Limit(name: fields[0], what: fields[1], passed: fields[2] == "pass", explanation: fields[3]))
+        case ("limit", 4):
+            limits.append(Limit(name: fields[0], what: fields[1], passed: fields[2] == "pass", explanation: fields[3]))
         default: return false
         }
         return true
@@ -88,12 +91,21 @@ package struct Measurements: Sendable {
         guard target != nil || fields[5] == "-" else { return false }
         rows.append(
             Row(
-                name: fields[0], what: fields[1], against: fields[2] == "-" ? nil : fields[2], unit: fields[3], better: better, target: target))
+                name: fields[0],
+                what: fields[1],
+                against: fields[2] == "-" ? nil : fields[2],
+                unit: fields[3],
+                better: better,
+                target: target
+            )
+        )
         return true
     }
 
     private mutating func takeValue(_ fields: [String]) -> Bool {
-        guard let side = Side(rawValue: fields[1]), let pair = Int(fields[2]), let number = Double(fields[3]) else { return false }
+        guard let side = Side(rawValue: fields[1]), let pair = Int(fields[2]), let number = Double(fields[3]) else {
+            return false
+        }
         values.append(Value(name: fields[0], side: side, pair: pair, number: number))
         return true
     }

@@ -1,7 +1,7 @@
 /// When each request of a fixed rate is due, whether or not the earlier ones were answered.
 ///
-/// Latency is counted from these times. A server that stands still for a second then shows in every request that was due within that second, not
-/// in the few that happened to be under way (what is called coordinated omission).
+/// Latency is counted from these times. A server that stands still for a second then shows in every request that was
+/// due within that second, not in the few that happened to be under way (what is called coordinated omission).
 package struct OpenLoopSchedule: Sendable {
     private let startNs: UInt64
     private let perSecond: UInt64

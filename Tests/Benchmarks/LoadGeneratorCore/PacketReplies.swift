@@ -1,4 +1,5 @@
-/// Finds the ends of replies to COM_QUERY in MariaDB's packets, where the client did not ask to leave out the EOF packets.
+/// Finds the ends of replies to COM_QUERY in MariaDB's packets, where the client did not ask to leave out the EOF
+/// packets.
 ///
 /// A row of 16 MiB or more, which goes on in a second packet, is not told apart from two.
 /// https://mariadb.com/kb/en/clientserver-protocol/

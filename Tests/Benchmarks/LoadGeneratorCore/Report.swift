@@ -15,10 +15,13 @@ package struct Report: Sendable {
     /// The unit is the end of the name: `p99_us`, `seconds`, `per_s`.
     package mutating func add(_ name: String, _ figure: Figure) { figures.append((name, figure)) }
 
-    /// A histogram of nanoseconds, told in microseconds: the percentiles one looks at, and the whole distribution in nothing longer than a line.
+    /// A histogram of nanoseconds, told in microseconds: the percentiles one looks at, and the whole distribution in
+    /// nothing longer than a line.
     package mutating func add(latency histogram: Histogram, prefix: String = "") {
         let points: [(name: String, fraction: Double)] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999)]
-        for point in points { add("\(prefix)\(point.name)_us", .measure(Double(histogram.value(at: point.fraction)) / 1000)) }
+        for point in points {
+            add("\(prefix)\(point.name)_us", .measure(Double(histogram.value(at: point.fraction)) / 1000))
+        }
         add("\(prefix)max_us", .measure(Double(histogram.max) / 1000))
     }
 
@@ -30,7 +33,8 @@ package struct Report: Sendable {
     /// A line a figure.
     package var text: String {
         let width = figures.map(\.name.count).max() ?? 0
-        return figures.map { $0.name + String(repeating: " ", count: width - $0.name.count + 2) + plain($0.figure) }.joined(separator: "\n")
+        return figures.map { $0.name + String(repeating: " ", count: width - $0.name.count + 2) + plain($0.figure) }
+            .joined(separator: "\n")
     }
 
     private func jsonValue(_ figure: Figure) -> String {
@@ -64,7 +68,8 @@ package func quoted(_ text: String) -> String {
     for scalar in text.unicodeScalars {
         switch scalar {
         case "\"", "\\": result += "\\\(scalar)"
-        case _ where scalar.value < 0x20: result += "\\u00" + (scalar.value < 16 ? "0" : "") + String(scalar.value, radix: 16)
+        case _ where scalar.value < 0x20:
+            result += "\\u00" + (scalar.value < 16 ? "0" : "") + String(scalar.value, radix: 16)
         default: result.unicodeScalars.append(scalar)
         }
     }

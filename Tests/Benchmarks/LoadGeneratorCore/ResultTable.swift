@@ -24,10 +24,11 @@ package struct ResultTable: Sendable {
             rows: comparisons.map { comparison in
                 let row = comparison.row
                 return [
-                    "`\(row.name)`", row.what, row.unit, shown(comparison.ddbnode), comparison.against.map(shown) ?? "", row.against ?? "",
-                    comparison.ratio.map(shown) ?? "", wanted(row), comparison.verdict.rawValue,
+                    "`\(row.name)`", row.what, row.unit, shown(comparison.ddbnode), comparison.against.map(shown) ?? "",
+                    row.against ?? "", comparison.ratio.map(shown) ?? "", wanted(row), comparison.verdict.rawValue,
                 ]
-            })
+            }
+        )
     }
 
     private var costTable: String {
@@ -44,13 +45,15 @@ package struct ResultTable: Sendable {
             head: ["name", "side", "process", "CPU a request, µs"],
             rows: lines.map { line in
                 ["`\(line.key[0])`", line.key[1], line.key[2], Spread(line.numbers).map(shown) ?? ""]
-            })
+            }
+        )
     }
 
     private var limitTable: String {
         table(
             head: ["limit", "what", "", "seen"],
-            rows: measurements.limits.map { ["`\($0.name)`", $0.what, $0.passed ? "pass" : "FAIL", $0.explanation] })
+            rows: measurements.limits.map { ["`\($0.name)`", $0.what, $0.passed ? "pass" : "FAIL", $0.explanation] }
+        )
     }
 
     private func table(head: [String], rows: [[String]]) -> String {
@@ -66,7 +69,8 @@ package struct ResultTable: Sendable {
 
     /// The median, and the range it comes from.
     private func shown(_ spread: Spread) -> String {
-        spread.low == spread.high ? short(spread.median) : "\(short(spread.median)) [\(short(spread.low))–\(short(spread.high))]"
+        spread.low == spread.high
+            ? short(spread.median) : "\(short(spread.median)) [\(short(spread.low))–\(short(spread.high))]"
     }
 
     // MARK: JSON
@@ -91,9 +95,10 @@ package struct ResultTable: Sendable {
     private func object(_ comparison: Comparison) -> String {
         let row = comparison.row
         let members = [
-            ("name", quoted(row.name)), ("what", quoted(row.what)), ("unit", quoted(row.unit)), ("better", quoted(row.better.rawValue)),
-            ("against", row.against.map(quoted) ?? "null"), ("target", row.target.map { decimal($0, places: 3) } ?? "null"),
-            ("ddbnode", object(comparison.ddbnode)), ("other", object(comparison.against)), ("ratio", object(comparison.ratio)),
+            ("name", quoted(row.name)), ("what", quoted(row.what)), ("unit", quoted(row.unit)),
+            ("better", quoted(row.better.rawValue)), ("against", row.against.map(quoted) ?? "null"),
+            ("target", row.target.map { decimal($0, places: 3) } ?? "null"), ("ddbnode", object(comparison.ddbnode)),
+            ("other", object(comparison.against)), ("ratio", object(comparison.ratio)),
             ("verdict", quoted(comparison.verdict.rawValue)),
         ]
         return "{" + members.map { "\"\($0)\":\($1)" }.joined(separator: ",") + "}"

@@ -19,14 +19,19 @@ extension ClusterTier {
                 let node = cluster.slave(1).data
                 try waitUntil("it is healthy") { ddbnode("status \(node)").code == 0 }
                 #expect(try succeed("switchover \(node) --dry-run").contains("nothing was changed"))
-                #expect([ddbnode("switchover \(node)").code, ddbnode("switchover \(node)", input: "n\\n").code] == [2, 1])
+                #expect(
+                    [ddbnode("switchover \(node)").code, ddbnode("switchover \(node)", input: "n\\n").code] == [2, 1]
+                )
                 #expect(cluster.leader === cluster.master)
                 #expect(ddbnode("switchover \(node) --to \(cluster.slave(2).address)", input: "y\\n").code == 0)
                 #expect(cluster.leader === cluster.slave(2))
 
                 try cluster.slave(2).connect().ok("INSERT INTO d.t VALUES (1)")
                 let result = try succeed("restart \(node) --rolling --yes --json 2>/dev/null")
-                #expect(result.hasPrefix(#"{"dry_run":false,"steps":[{"action":"restart","node":1,"#) && result.count { $0 == "\n" } == 1)
+                #expect(
+                    result.hasPrefix(#"{"dry_run":false,"steps":[{"action":"restart","node":1,"#)
+                        && result.count { $0 == "\n" } == 1
+                )
                 for node in cluster.nodes {
                     #expect(node.logText.ranges(of: "msg=stopping").count == 1)
                     #expect(try node.connect().value("SELECT COUNT(*) FROM d.t") == "1")
@@ -40,7 +45,9 @@ extension ClusterTier {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY)"]) { cluster in
                 let (slave, node) = (cluster.slave(1), cluster.slave(1).data)
                 let (id, other) = (try slave.status("node"), try cluster.slave(2).status("node"))
-                func waitForStatus(_ code: Int32) throws { try waitUntil("status exits with \(code)") { ddbnode("status \(node)").code == code } }
+                func waitForStatus(_ code: Int32) throws {
+                    try waitUntil("status exits with \(code)") { ddbnode("status \(node)").code == code }
+                }
                 try waitForStatus(0)
                 _ = try succeed("pause \(node)")
                 try waitForStatus(1)
@@ -50,7 +57,11 @@ extension ClusterTier {
                 #expect(slave.logs("the snapshot is in use"))
                 #expect(ddbnode("promote \(node) --yes").output.contains("switchover --to \(id)"))
                 #expect(
-                    [ddbnode("remove \(node) --yes").code, ddbnode("remove \(node) 99 --yes").code, ddbnode("status nonsense").code] == [2, 1, 2])
+                    [
+                        ddbnode("remove \(node) --yes").code, ddbnode("remove \(node) 99 --yes").code,
+                        ddbnode("status nonsense").code,
+                    ] == [2, 1, 2]
+                )
 
                 cluster.slave(2).kill()
                 try waitForStatus(1)
@@ -68,11 +79,13 @@ extension ClusterTier {
 
         @Test func `doctor's fixes work, and its bundle has no secret and no row`() throws {
             let schema = [
-                "CREATE TABLE `no key` (a VARCHAR(20), b INT, UNIQUE (b))", "CREATE TABLE isam (id INT PRIMARY KEY) ENGINE=MyISAM",
-                "CREATE TABLE sound (a INT NOT NULL UNIQUE)", "CREATE SEQUENCE numbers", "INSERT INTO `no key` VALUES ('private-row', 1)",
+                "CREATE TABLE `no key` (a VARCHAR(20), b INT, UNIQUE (b))",
+                "CREATE TABLE isam (id INT PRIMARY KEY) ENGINE=MyISAM", "CREATE TABLE sound (a INT NOT NULL UNIQUE)",
+                "CREATE SEQUENCE numbers", "INSERT INTO `no key` VALUES ('private-row', 1)",
             ]
             let settings = [
-                "cluster": #"{"secret": "private-cluster-secret"}"#, "database": #"{"options": {"loose_s3_secret_key": "private-option"}}"#,
+                "cluster": #"{"secret": "private-cluster-secret"}"#,
+                "database": #"{"options": {"loose_s3_secret_key": "private-option"}}"#,
             ]
             try Cluster.runWithSchema(schema, settings) { cluster in
                 let (node, bundle) = (cluster.slave(1).data, cluster.root + "/bundle.json")
@@ -99,10 +112,12 @@ extension ClusterTier {
                     machines.log("demo").firstMatch(of: /node 1 is (\d+)/).flatMap { pid_t($0.1) }
                 }
                 machines.expect("ddbnode demo --port \(port)", exitsWith: 1, saying: "--port")
-                // Without --skip-ssl, a client of MariaDB 11.4 or later adds a warning to the output of a login without a password.
+                // Without --skip-ssl, a client of MariaDB 11.4 or later adds a warning to the output of a login without
+                // a password.
                 let client = "mariadb --no-defaults --skip-ssl -h 127.0.0.1 -P \(port + 99) -N -e"
                 try machines.succeed("\(client) 'CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY)'")
-                let transaction = "BEGIN; INSERT INTO shop.t VALUES (7);\nsystem kill -9 \(master)\nCOMMIT; SELECT id FROM shop.t"
+                let transaction =
+                    "BEGIN; INSERT INTO shop.t VALUES (7);\nsystem kill -9 \(master)\nCOMMIT; SELECT id FROM shop.t"
                 #expect(try machines.succeed("\(client) '\(transaction)'") == "7\n")
                 try waitUntil("the node returns") { machines.log("demo").contains("Node 1 runs again") }
                 try machines.waitUntilHealthy("127.0.0.1:\(port)")

@@ -17,13 +17,25 @@ extension ClusterTier {
                 try master.ok("CREATE PROCEDURE d.p() BEGIN SELECT 1 AS one; SELECT 2 AS two; END")
                 try cluster.waitForSlaves()
                 let consoles = try cluster.nodes.map(console)
-                for (console, prompt) in zip(consoles, ["master>", "slave>", "slave>"]) { try console.waitForLastLine(prompt) }
+                for (console, prompt) in zip(consoles, ["master>", "slave>", "slave>"]) {
+                    try console.waitForLastLine(prompt)
+                }
                 consoles[0].type(
-                    "CALL d.p();", "Enter", "BEGIN;", "Enter", "INSERT INTO d.t VALUES (1);", "Enter", "SELECT 40 + 2;", "Enter", "ROLLBACK;", "Enter"
+                    "CALL d.p();",
+                    "Enter",
+                    "BEGIN;",
+                    "Enter",
+                    "INSERT INTO d.t VALUES (1);",
+                    "Enter",
+                    "SELECT 40 + 2;",
+                    "Enter",
+                    "ROLLBACK;",
+                    "Enter"
                 )
                 try waitUntil("all is answered") { consoles[0].screen.contains { $0.hasSuffix(" 42 |") } }
                 try waitUntil("the row is taken back") {
-                    consoles[0].screen.last == "master>" && consoles[0].screen.contains { $0.hasPrefix("master> ROLLBACK") }
+                    consoles[0].screen.last == "master>"
+                        && consoles[0].screen.contains { $0.hasPrefix("master> ROLLBACK") }
                 }
                 #expect(try master.value("SELECT COUNT(*) FROM d.t") == "0")
                 try master.ok(".switchover 2")
@@ -49,7 +61,9 @@ extension ClusterTier {
                 try console.waitForLastLine("master>")
                 console.type("SELECT SLEEP(100);", "Enter")
                 try waitUntil("it runs") {
-                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'") == "1"
+                    try cluster.master.root(
+                        "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
+                    ) == "1"
                 }
                 console.type("C-c")
                 try console.waitForLastLine("master>")
@@ -62,13 +76,20 @@ extension ClusterTier {
             }
         }
 
-        @Test func `log lines stand above what is typed at a node's own prompt, and Ctrl-D leaves the node running`() throws {
+        @Test func `log lines stand above what is typed at a node's own prompt, and Ctrl-D leaves the node running`()
+            throws
+        {
             let port = Ports.next()
-            let folder = Processes.shell("mktemp -d ${TMPDIR:-/tmp}/ddbterminal-XXXXXX").output.split(separator: "\n").joined()
+            let folder = Processes.shell("mktemp -d ${TMPDIR:-/tmp}/ddbterminal-XXXXXX").output.split(separator: "\n")
+                .joined()
             defer { Processes.shell("rm -rf \(folder)") }
             try DatabaseTemplate.copy(into: folder + "/data")
             let node = try Terminal(
-                "\(Processes.quoted(NodeProcess.binary)) --role master --listen 127.0.0.1:\(port) --data \(folder)/data --id 7; sleep 1")
+                """
+                \(Processes.quoted(NodeProcess.binary)) --role master --listen 127.0.0.1:\(port) --data \(folder)/data \
+                --id 7; sleep 1
+                """
+            )
             try node.waitForLastLine("master>")
             node.type("SELECT 'wör")
             try node.waitForLastLine("master> SELECT 'wör")

@@ -8,20 +8,31 @@ extension ClusterTier {
         /// What the program prints for these statements.
         private func console(_ node: NodeProcess, _ statements: String...) -> Processes.Ended {
             let explanation = statements.map { "-e " + Processes.quoted($0) }.joined(separator: " ")
-            return Processes.shell("\(Processes.quoted(NodeProcess.binary)) console \(Processes.quoted(node.data)) \(explanation)")
+            return Processes.shell(
+                "\(Processes.quoted(NodeProcess.binary)) console \(Processes.quoted(node.data)) \(explanation)"
+            )
         }
 
-        @Test func `a node without its majority, whose database is down and knows no account, is operated by its data folder`() throws {
+        @Test
+        func
+            `a node without its majority, whose database is down and knows no account, is operated by its data folder`()
+            throws
+        {
             try Cluster.withAccounts(slaves: 2, ["failover": #"{"mode": "automatic"}"#], making: []) { cluster in
                 let master = try waitFor("one leads") { () -> NodeProcess? in
                     try cluster.nodes.first { try $0.login("boss").ok(".role").fields["role"] == "master" }
                 }
                 try waitUntil("all vote") { try master.status(of: "boss", "members") == "1=voter 2=voter 3=voter" }
                 for node in cluster.nodes where node !== master { node.kill() }
-                try waitUntil("nobody can log in") { try master.connect().run(".auth boss p").error?.code == "DATABASE-DOWN" }
+                try waitUntil("nobody can log in") {
+                    try master.connect().run(".auth boss p").error?.code == "DATABASE-DOWN"
+                }
                 #expect(try master.connect().run(".status").error?.code == "AUTH-REQUIRED")
                 let status = console(master, ".status", ".nodes", ".role")
-                #expect(status.code == 0 && status.output.contains("health\t") && status.output.contains("role=candidate"), "\(status.output)")
+                #expect(
+                    status.code == 0 && status.output.contains("health\t") && status.output.contains("role=candidate"),
+                    "\(status.output)"
+                )
                 let promoted = console(master, ".promote force")
                 #expect(promoted.code == 0 && promoted.output.contains("OK master="), "\(promoted.output)")
                 try waitUntil("it serves") { try master.connect().run(".auth boss p").error == nil }
@@ -35,7 +46,12 @@ extension ClusterTier {
             try master.launch()
             try waitUntil("it serves") { console(master, "SELECT 1").code == 0 }
             #expect(Processes.shell("stat -c %a \(master.data)/node.sock").output == "600\n")
-            let made = console(master, "CREATE USER app@localhost IDENTIFIED BY 'p'", "GRANT ALL ON shop.* TO app@localhost", "CREATE DATABASE shop")
+            let made = console(
+                master,
+                "CREATE USER app@localhost IDENTIFIED BY 'p'",
+                "GRANT ALL ON shop.* TO app@localhost",
+                "CREATE DATABASE shop"
+            )
             #expect(made.code == 0, "\(made.output)")
             try master.login("app").ok("CREATE TABLE shop.t (a INT)")
             try master.connect().refused("AUTH-REQUIRED", "SELECT 1")
@@ -51,7 +67,8 @@ extension ClusterTier {
             try Cluster.run(slaves: 1) { cluster in
                 let client = try cluster.master.connect()
                 for sql in [
-                    "CREATE DATABASE shop", "CREATE TABLE shop.t (a INT PRIMARY KEY, b TEXT)", "INSERT INTO shop.t VALUES (1, 'it''s; \\\\')",
+                    "CREATE DATABASE shop", "CREATE TABLE shop.t (a INT PRIMARY KEY, b TEXT)",
+                    "INSERT INTO shop.t VALUES (1, 'it''s; \\\\')",
                 ] {
                     try client.ok(sql)
                 }

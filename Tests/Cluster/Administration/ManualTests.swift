@@ -5,7 +5,8 @@ extension ClusterTier {
     /// Runs the examples of the operator's pages.
     @Suite struct ManualTests {
         private static let pages =
-            ["README.md"] + Files.names(in: repositoryRoot + "/Docs").filter { $0.hasSuffix(".md") }.sorted().map { "Docs/\($0)" }
+            ["README.md"]
+            + Files.names(in: repositoryRoot + "/Docs").filter { $0.hasSuffix(".md") }.sorted().map { "Docs/\($0)" }
 
         /// These pages kill the master, so each has a cluster of its own.
         private static let introductions = ["README.md", "Docs/Tutorial.md"]
@@ -13,8 +14,13 @@ extension ClusterTier {
         /// Returns the fenced blocks of that language, each with its page and its number there.
         private func blocks(_ language: String) -> [(page: String, number: Int, text: String)] {
             Self.pages.flatMap { page in
-                let parts = (Files.text("\(repositoryRoot)/\(page)") ?? "").split(separator: "```", omittingEmptySubsequences: false)
-                let fenced: [Substring] = stride(from: 1, to: parts.count, by: 2).map { parts[$0] }.filter { $0.hasPrefix("\(language)\n") }
+                let parts = (Files.text("\(repositoryRoot)/\(page)") ?? "").split(
+                    separator: "```",
+                    omittingEmptySubsequences: false
+                )
+                let fenced: [Substring] = stride(from: 1, to: parts.count, by: 2).map { parts[$0] }.filter {
+                    $0.hasPrefix("\(language)\n")
+                }
                 return zip(1..., fenced).map { (page, $0, String($1.dropFirst(language.count + 1))) }
             }
         }
@@ -31,7 +37,9 @@ extension ClusterTier {
             try runInOrder(all, after: "scripts/quickstart.sh")
         }
 
-        @Test func `every other shell block runs against the quick start's cluster, and prints what its page shows`() throws {
+        @Test func `every other shell block runs against the quick start's cluster, and prints what its page shows`()
+            throws
+        {
             let all = blocks("sh").filter { !Self.introductions.contains($0.page) }
             #expect(all.count > 25)
             try runInOrder(all, after: "scripts/cluster.sh up")
@@ -45,23 +53,34 @@ extension ClusterTier {
             while first % 1000 > 690 { first = Ports.firstOfThree() }
             let setup = """
                 export HOME=\(cluster.root) TMPDIR=\(cluster.root) PATH=\(cluster.root)/bin:$PATH no_proxy=127.0.0.1
-                export DDB_CLUSTER=\(cluster.root)/ddbnode-data/cluster DDBNODE=\(Processes.quoted(NodeProcess.binary)) DDB_PORT=\(first)
+                export DDB_CLUSTER=\(cluster.root)/ddbnode-data/cluster \
+                DDBNODE=\(Processes.quoted(NodeProcess.binary)) DDB_PORT=\(first)
                 cd \(cluster.root)
                 """
             func run(_ script: String) -> Processes.Ended {
                 // Exported variables last from one block to the next, as in one terminal.
-                let inTerminal = "[ ! -f ~/exported ] || source ~/exported; trap 'export -p >~/exported' EXIT\n" + script
+                let inTerminal =
+                    "[ ! -f ~/exported ] || source ~/exported; trap 'export -p >~/exported' EXIT\n" + script
                 return Processes.shell("\(setup)\ntimeout 180 bash -ec \(Processes.quoted(inTerminal))")
             }
 
             let repository = Processes.quoted(repositoryRoot)
-            let links = run("mkdir bin; ln -s \"$DDBNODE\" bin/ddbnode; ln -s \(repository)/scripts \(repository)/node.json.example .")
+            let links = run(
+                """
+                mkdir bin; ln -s \"$DDBNODE\" bin/ddbnode; ln -s \(repository)/scripts \(repository)/node.json.example \
+                .
+                """
+            )
             try #require(links.code == 0, "\(links.output)")
             defer { _ = run("ddbnode console 127.0.0.1:\(first + 3) -e .shutdown || true; scripts/cluster.sh destroy") }
             let started = run(start)
             try #require(started.code == 0, "\(started.output)")
             for (page, number, text) in blocks {
-                let ended = run(text.replacing(/\b7([012])0([0-4])\b/) { "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)" })
+                let ended = run(
+                    text.replacing(/\b7([012])0([0-4])\b/) {
+                        "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)"
+                    }
+                )
                 try #require(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
                 try Files.write(ended.output, to: cluster.root + "/printed")
                 let checked = run("\(checkShownOutput(of: page, "sh", number)) <printed")
@@ -74,9 +93,11 @@ extension ClusterTier {
             defer { cluster.remove() }
             let ended = Processes.shell(
                 """
-                set -e; cd \(Processes.quoted(repositoryRoot)); python3 -B scripts/lib/diagrams.py Docs/Performance.md \(cluster.root)
+                set -e; cd \(Processes.quoted(repositoryRoot)); python3 -B scripts/lib/diagrams.py Docs/Performance.md \
+                \(cluster.root)
                 for file in Docs/Images/*.svg; do cmp "$file" "\(cluster.root)/${file##*/}"; done
-                """)
+                """
+            )
             #expect(ended.code == 0, "run scripts/images.sh diagrams: \(ended.output)")
         }
 
@@ -92,7 +113,9 @@ extension ClusterTier {
                     try Files.write("a secret of sufficient length\n", to: "\(cluster.root)/\(name.1)")
                 }
                 try Files.write(text.replacing("/etc/ddbnode", with: cluster.root), to: cluster.root + "/node.json")
-                let ended = Processes.shell("\(Processes.quoted(NodeProcess.binary)) check-config \(cluster.root)/node.json")
+                let ended = Processes.shell(
+                    "\(Processes.quoted(NodeProcess.binary)) check-config \(cluster.root)/node.json"
+                )
                 #expect(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
             }
         }

@@ -26,7 +26,11 @@ extension ClusterTier {
         }
 
         private func require(_ setup: InitializedNodes, _ value: String, on ids: [Int] = [1, 2, 3]) throws {
-            for id in ids { try waitUntil("node \(id) has \(value)") { query(setup, id, "SELECT ROUND(@@long_query_time)") == value } }
+            for id in ids {
+                try waitUntil("node \(id) has \(value)") {
+                    query(setup, id, "SELECT ROUND(@@long_query_time)") == value
+                }
+            }
         }
 
         private func alternate(_ setup: InitializedNodes) throws {
@@ -37,10 +41,14 @@ extension ClusterTier {
             try require(setup, "3")
             setup.succeed("config get n3/ \(key)", saying: "It comes from SET GLOBAL")
             // The document has this value already, under another spelling.
-            setup.succeed("config set n3/ database.options.loose-log-slow-query-time 2", saying: "in effect on nodes 1, 2 and 3")
+            setup.succeed(
+                "config set n3/ database.options.loose-log-slow-query-time 2",
+                saying: "in effect on nodes 1, 2 and 3"
+            )
             try require(setup, "2")
             try setup.machines.succeed(
-                #"[ "$(ddbnode config history n3/ \#(key) | awk 'NR > 1 { printf "%d<%d %s,", $3, $4, $5 }')" = '2<0 config,3<2 SET,2<3 config,' ]"#)
+                #"[ "$(ddbnode config history n3/ \#(key) | awk 'NR > 1 { printf "%d<%d %s,", $3, $4, $5 }')" = '2<0 config,3<2 SET,2<3 config,' ]"#
+            )
             setup.succeed("console n1/ -e 'SET GLOBAL long_query_time = 4'", saying: "")
             setup.succeed("switchover n1/ --to 2 --yes", saying: "Node 2 is master")
             setup.succeed("restart n1/ 3 --yes", saying: "Done.")
@@ -51,35 +59,46 @@ extension ClusterTier {
 
         private func refuse(_ setup: InitializedNodes) {
             for (option, reason) in [
-                ("innodb_buffer_pool_size 384G", "--force"), ("max_allowed_packet 128", "--force"), ("innodb_encrypt_log ON", "plugin"),
-                ("innodb_flush_method nothing", "mariadbd refuses it"), ("default_time_zone Mars/Olympus", "time zone"),
+                ("innodb_buffer_pool_size 384G", "--force"), ("max_allowed_packet 128", "--force"),
+                ("innodb_encrypt_log ON", "plugin"), ("innodb_flush_method nothing", "mariadbd refuses it"),
+                ("default_time_zone Mars/Olympus", "time zone"),
                 ("sql_select_limit 5", "SET GLOBAL"),
             ] { setup.fail("config set n1/ database.options.\(option)", saying: reason) }
             setup.succeed("config get n1/", saying: "no values")
-            setup.succeed("config set n1/ database.options.thread_cache_size 99999 --force", saying: "has adjusted it to")
+            setup.succeed(
+                "config set n1/ database.options.thread_cache_size 99999 --force",
+                saying: "has adjusted it to"
+            )
         }
 
         /// Node 2 is master, and a restarted node applies all stored values again.
         private func followDependencies(_ setup: InitializedNodes) throws {
             setup.succeed("config set n1/ database.options.character_set_server latin2", saying: "in effect")
             for assignment in [
-                "innodb_io_capacity_max = 9000", "innodb_io_capacity = 8000", "innodb_io_capacity_max = 400", "innodb_io_capacity_max = 8500",
-                "collation_server = utf8mb4_bin",
+                "innodb_io_capacity_max = 9000", "innodb_io_capacity = 8000", "innodb_io_capacity_max = 400",
+                "innodb_io_capacity_max = 8500", "collation_server = utf8mb4_bin",
             ] { setup.succeed("console n2/ -e 'SET GLOBAL \(assignment)'", saying: "") }
             setup.succeed("config get n2/ database.options.character_set_server", saying: "it was set to latin2")
             setup.succeed("console n2/ -e 'SET GLOBAL character_set_server = DEFAULT'", saying: "")
             setup.succeed("restart n1/ 3 --yes", saying: "Done.")
             for id in 1...3 {
                 try waitUntil("node \(id) agrees") {
-                    query(setup, id, "SELECT CONCAT(@@innodb_io_capacity, ' ', @@global.collation_server)") == "400 latin2_general_ci"
+                    query(setup, id, "SELECT CONCAT(@@innodb_io_capacity, ' ', @@global.collation_server)")
+                        == "400 latin2_general_ci"
                 }
             }
         }
 
         /// A read lock keeps the master from storing a SET GLOBAL.
         private func overrideBlocked(_ setup: InitializedNodes) throws {
-            try setup.machines.start("lock", [], ["console", "n2/", "-e", "FLUSH TABLES WITH READ LOCK; SELECT SLEEP(100)"])
-            try waitUntil("the lock is held") { setup.machines.shell("ddbnode console n2/ -e 'SHOW PROCESSLIST'").output.contains("SLEEP(100)") }
+            try setup.machines.start(
+                "lock",
+                [],
+                ["console", "n2/", "-e", "FLUSH TABLES WITH READ LOCK; SELECT SLEEP(100)"]
+            )
+            try waitUntil("the lock is held") {
+                setup.machines.shell("ddbnode console n2/ -e 'SHOW PROCESSLIST'").output.contains("SLEEP(100)")
+            }
             setup.succeed("console n2/ -e 'SET GLOBAL long_query_time = 5'", saying: "")
             setup.succeed("config set n2/ \(key) 6", saying: "is 6")
             setup.machines.kill("lock")

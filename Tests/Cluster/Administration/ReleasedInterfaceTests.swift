@@ -6,7 +6,9 @@ extension ClusterTier {
     @Suite struct ReleasedInterfaceTests {
         private func golden(_ name: String) throws -> [String] {
             let golden = repositoryRoot + "/Tests/Unit/ReleasedFormatTests/Golden"
-            let texts = ["0543cd3", "a461fd2", "e8fe27b", "205324c"].compactMap { Files.text("\(golden)/\($0)/\(name)") }
+            let texts = ["0543cd3", "a461fd2", "e8fe27b", "205324c"].compactMap {
+                Files.text("\(golden)/\($0)/\(name)")
+            }
             try #require(!texts.isEmpty)
             return Set(texts.joined().split(separator: "\n").map(String.init)).sorted()
         }
@@ -16,7 +18,10 @@ extension ClusterTier {
             for (command, flags) in Dictionary(grouping: lines, by: { $0.dropLast().joined(separator: " ") }) {
                 let help = Processes.shell("\(NodeProcess.binary) \(command) --help").output
                 #expect(command.isEmpty || help.contains("USAGE: ddbnode \(command)"), "\(command)")
-                #expect(Set(flags.compactMap(\.last)).subtracting(help.matches(of: /--[a-z-]+/).map(\.0)) == [], "\(command)")
+                #expect(
+                    Set(flags.compactMap(\.last)).subtracting(help.matches(of: /--[a-z-]+/).map(\.0)) == [],
+                    "\(command)"
+                )
             }
         }
 
@@ -30,16 +35,21 @@ extension ClusterTier {
                     let metrics = node.http("/metrics").body.matches(of: /# TYPE (.*)/).map { String($0.1) }
                     #expect(Set(try golden("metrics-\(role).txt")).subtracting(metrics) == [])
                 }
-                let commands = try cluster.master.connect().ok(".help").rows.compactMap { $0[0]?.split(separator: " ").first.map(String.init) }
+                let commands = try cluster.master.connect().ok(".help").rows.compactMap {
+                    $0[0]?.split(separator: " ").first.map(String.init)
+                }
                 #expect(Set(try golden("commands.txt")).subtracting(commands) == [])
                 // A method that no route takes does nothing, and the refusal lists the route's methods.
                 for route in try golden("routes.txt").map({ $0.split(separator: " ") }) {
                     let answer = cluster.master.http(String(route[1]), "-X DELETE")
                     #expect(answer.status == 405 && answer.body.contains(route[0]), "\(route)")
                 }
-                let version = "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
+                let version =
+                    "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
                 #expect(Processes.shell("\(NodeProcess.binary) --version").output == version)
-                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "4" }
+                try waitUntil("the nodes agree on the protocol") {
+                    try cluster.slave(1).status("protocol.cluster") == "4"
+                }
                 try Machines.run { try checkGateway(of: cluster, $0) }
             }
         }
@@ -47,7 +57,8 @@ extension ClusterTier {
         private func checkGateway(of cluster: Cluster, _ machines: Machines) throws {
             let (port, web) = (Ports.next(), Ports.next())
             let addresses = [
-                "--master", "127.0.0.1:\(cluster.master.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "127.0.0.1:\(web)",
+                "--master", "127.0.0.1:\(cluster.master.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen",
+                "127.0.0.1:\(web)",
             ]
             try machines.start("gateway", [], ["--role", "gateway"] + addresses)
             try waitUntil("the gateway serves") { (try? Driver(socket: nil, port: port).run("SELECT 1")) != nil }
@@ -55,7 +66,9 @@ extension ClusterTier {
                 let result = Processes.shell("curl -sf --noproxy '*' -m 30 http://127.0.0.1:\(web)\(path)")
                 return result.code == 0 ? result.output : nil
             }
-            for route in try golden("gateway-routes.txt") { #expect(fetch(route.split(separator: " ")[1]) != nil, "\(route)") }
+            for route in try golden("gateway-routes.txt") {
+                #expect(fetch(route.split(separator: " ")[1]) != nil, "\(route)")
+            }
             let metrics = try #require(fetch("/metrics")).matches(of: /# TYPE (.*)/).map { String($0.1) }
             #expect(Set(try golden("metrics-gateway.txt")).subtracting(metrics) == [])
         }

@@ -20,11 +20,17 @@ extension ClusterTier {
                 store("a-secret-from-long-ago")
                 #expect(run("doctor \(data)").contains("\(path) has another secret"))
                 #expect(!run("config set \(data) log.slowMs 500").contains("restart is needed"))
-                #expect(run("status \(data)").contains("Put the cluster's secret there") && !cluster.master.logText.contains("secret was changed"))
+                #expect(
+                    run("status \(data)").contains("Put the cluster's secret there")
+                        && !cluster.master.logText.contains("secret was changed")
+                )
                 for command in ["restart \(data) --rolling --yes", "rotate secret \(data) --yes"] {
                     #expect(run(command).contains("\(path) has another secret"), "\(command)")
                 }
-                #expect(!cluster.nodes.contains { $0.logText.contains("stopping") } && !run("doctor \(data)").contains("rotation"))
+                #expect(
+                    !cluster.nodes.contains { $0.logText.contains("stopping") }
+                        && !run("doctor \(data)").contains("rotation")
+                )
                 store("the-secret-of-this-cluster")
                 try waitUntil("the report ends") { !run("status \(data)").contains("secret") }
             }
@@ -35,17 +41,28 @@ extension ClusterTier {
                 try Machines.run { machines in
                     let (port, path) = (Ports.next(), cluster.root + "/key")
                     let fetch =
-                        "umask 077; ddbnode gateway key $(ddbnode token create \(cluster.master.data) --gateway | grep -o 'ddb2:[^ ]*') >\(path)"
+                        """
+                        umask 077; ddbnode gateway key $(ddbnode token create \(cluster.master.data) --gateway | grep \
+                        -o 'ddb2:[^ ]*') >\(path)
+                        """
                     try machines.succeed(fetch)
-                    let settings = #"{"role": "gateway", "master": "127.0.0.1:\#(cluster.master.port)", "gateway": {"keyFile": "\#(path)"}}"#
+                    let settings =
+                        #"{"role": "gateway", "master": "127.0.0.1:\#(cluster.master.port)", "gateway": {"keyFile": "\#(path)"}}"#
                     try machines.succeed("echo '\(settings)' >gateway.json")
                     try machines.start(
-                        "gateway", [],
-                        ["--config", "gateway.json", "--data", path + "s", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off"])
+                        "gateway",
+                        [],
+                        [
+                            "--config", "gateway.json", "--data", path + "s", "--mysql-listen", "127.0.0.1:\(port)",
+                            "--http-listen", "off",
+                        ]
+                    )
                     let status = "status \(path)s"
                     try waitUntil("all is well") { run(status).contains("All is well") }
                     try machines.succeed(fetch)
-                    #expect(run(status).contains("\(path) lacks the key") && machines.shell("ddbnode " + status).code == 1)
+                    #expect(
+                        run(status).contains("\(path) lacks the key") && machines.shell("ddbnode " + status).code == 1
+                    )
                 }
             }
         }
@@ -53,11 +70,14 @@ extension ClusterTier {
         @Test func `a gateway whose disk hangs follows the master, and says so`() throws {
             try Cluster.runWithGateway([]) { cluster, gateway in
                 let pid = try #require(gateway.pid)
-                let directory = Processes.shell("readlink /proc/\(pid)/cwd").output.dropLast() + "/ddbnode-data/gateway-\(gateway.port)"
+                let directory =
+                    Processes.shell("readlink /proc/\(pid)/cwd").output.dropLast()
+                    + "/ddbnode-data/gateway-\(gateway.port)"
                 let driver = try gateway("SELECT 1")
                 // The next write of the file waits for a reader.
                 try waitUntil("the file is stored") {
-                    access(directory + "/gateway.master", F_OK) == 0 && mkfifo(directory + "/gateway.master.new", 0o600) == 0
+                    access(directory + "/gateway.master", F_OK) == 0
+                        && mkfifo(directory + "/gateway.master.new", 0o600) == 0
                 }
                 try cluster.switchOver(to: cluster.slave(1))
                 try driver.run("CREATE TABLE t (i INT)")
@@ -69,7 +89,8 @@ extension ClusterTier {
             try Cluster.runWithGateway([]) { _, gateway in
                 let pid = try #require(gateway.pid)
                 let directory =
-                    Processes.shell("readlink /proc/\(pid)/cwd").output.dropLast() + "/ddbnode-data/gateway-\(gateway.port)"
+                    Processes.shell("readlink /proc/\(pid)/cwd").output.dropLast()
+                    + "/ddbnode-data/gateway-\(gateway.port)"
                 try waitUntil("all is well") { run("status \(directory)").contains("All is well") }
                 let highest = try #require(Files.names(in: "/proc/\(pid)/fd").compactMap { Int($0) }.max())
                 // A quarter of so low a limit is reserved.
@@ -86,11 +107,17 @@ extension ClusterTier {
             }
         }
 
-        @Test func `doctor advises a removal while there is a master, and a promotion only without a majority`() throws {
+        @Test func `doctor advises a removal while there is a master, and a promotion only without a majority`() throws
+        {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#, "site": #""a""#]) { cluster in
-                let copy = try cluster.add("copy", ["failover": #"{"mode": "automatic", "votes": false}"#, "site": #""b""#])
+                let copy = try cluster.add(
+                    "copy",
+                    ["failover": #"{"mode": "automatic", "votes": false}"#, "site": #""b""#]
+                )
                 try copy.launch()
-                try waitUntil("all know the sites") { cluster.nodes.allSatisfy { run("status \($0.data)").contains("If site b is lost") } }
+                try waitUntil("all know the sites") {
+                    cluster.nodes.allSatisfy { run("status \($0.data)").contains("If site b is lost") }
+                }
                 copy.kill()
                 let withMaster = run("doctor \(cluster.master.data)")
                 #expect(withMaster.contains("ddbnode remove 4") && !withMaster.contains("promote"), "\(withMaster)")

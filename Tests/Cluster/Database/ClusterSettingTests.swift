@@ -14,45 +14,67 @@ extension ClusterTier {
         }
 
         @Test func `SET GLOBAL reaches every node, lasts, and is removed by DEFAULT`() throws {
-            try Cluster.runWithSchema([], ["database": #"{"options": {"group_concat_max_len": 777, "innodb_log_file_size": "32M"}}"#]) { cluster in
-                let read = "SELECT @@time_zone, @@group_concat_max_len, @@tx_isolation, @@long_query_time, @@lc_messages"
+            try Cluster.runWithSchema(
+                [],
+                ["database": #"{"options": {"group_concat_max_len": 777, "innodb_log_file_size": "32M"}}"#]
+            ) { cluster in
+                let read =
+                    "SELECT @@time_zone, @@group_concat_max_len, @@tx_isolation, @@long_query_time, @@lc_messages"
                 let (master, pinned) = (try Driver(cluster.master), try Driver(cluster.slave(1)))
                 try pinned.run("SET lc_messages = 'de_DE'")
                 for sql in [
-                    "SET GLOBAL time_zone = '+05:45', group_concat_max_len = 1000", "SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED",
-                    "SET @@global.long_query_time = 0.5", "SET GLOBAL general_log = OFF",
+                    "SET GLOBAL time_zone = '+05:45', group_concat_max_len = 1000",
+                    "SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET @@global.long_query_time = 0.5",
+                    "SET GLOBAL general_log = OFF",
                 ] { try master.run(sql) }
                 #expect(
                     try master.run(".settings") == [
-                        "group_concat_max_len|1000", "long_query_time|0.500000", "time_zone|+05:45", "tx_isolation|READ-COMMITTED",
-                    ])
+                        "group_concat_max_len|1000", "long_query_time|0.500000", "time_zone|+05:45",
+                        "tx_isolation|READ-COMMITTED",
+                    ]
+                )
                 func expectEverywhere(_ values: String) throws {
-                    for node in cluster.nodes { try waitUntil("\(node.name) has \(values)") { try Driver(node).run(read) == [values + "|en_US"] } }
+                    for node in cluster.nodes {
+                        try waitUntil("\(node.name) has \(values)") {
+                            try Driver(node).run(read) == [values + "|en_US"]
+                        }
+                    }
                 }
                 try expectEverywhere("+05:45|1000|READ-COMMITTED|0.500000")
-                try waitUntil("an older session has them") { try pinned.run(read) == ["+05:45|1000|READ-COMMITTED|0.500000|de_DE"] }
+                try waitUntil("an older session has them") {
+                    try pinned.run(read) == ["+05:45|1000|READ-COMMITTED|0.500000|de_DE"]
+                }
 
                 try cluster.replaceMaster()
                 #expect(try Driver(cluster.master).run(read) == ["+05:45|1000|READ-COMMITTED|0.500000|en_US"])
-                try Driver(cluster.waitForLeader()).run("SET GLOBAL group_concat_max_len = DEFAULT, time_zone = DEFAULT")
+                try Driver(cluster.waitForLeader()).run(
+                    "SET GLOBAL group_concat_max_len = DEFAULT, time_zone = DEFAULT"
+                )
                 try expectEverywhere("SYSTEM|777|READ-COMMITTED|0.500000")
                 #expect(try Driver(cluster.master).run(".settings").count == 2)
             }
         }
 
         @Test func `after a change of master, every write has the new master's server ID`() throws {
-            let schema = ["CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE TABLE d.m (v INT) ENGINE=MEMORY", "INSERT INTO d.m VALUES (1)"]
+            let schema = [
+                "CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE TABLE d.m (v INT) ENGINE=MEMORY",
+                "INSERT INTO d.m VALUES (1)",
+            ]
             try Cluster.runWithSchema(schema) { cluster in
                 for (round, next) in [cluster.slave(1), cluster.slave(2), cluster.master].enumerated() {
                     // These sessions hold connections that the node opened as a slave.
-                    let sessions = try ["SET lc_messages = 'de_DE'", "SELECT @v := 1", "START TRANSACTION READ ONLY"].map { sql in
-                        let session = try Driver(next)
-                        try session.run(sql)
-                        return session
-                    }
+                    let sessions = try ["SET lc_messages = 'de_DE'", "SELECT @v := 1", "START TRANSACTION READ ONLY"]
+                        .map { sql in
+                            let session = try Driver(next)
+                            try session.run(sql)
+                            return session
+                        }
                     try cluster.switchOver(to: next)
                     for (number, session) in sessions.enumerated() {
-                        for sql in ["ROLLBACK", "SET SESSION TRANSACTION READ WRITE", "INSERT INTO d.t VALUES (\(10 * round + number))"] {
+                        for sql in [
+                            "ROLLBACK", "SET SESSION TRANSACTION READ WRITE",
+                            "INSERT INTO d.t VALUES (\(10 * round + number))",
+                        ] {
                             _ = try? session.run(sql)
                         }
                     }
@@ -61,7 +83,9 @@ extension ClusterTier {
                         "SET GLOBAL long_query_time = \(round + 3)", "CREATE USER u\(round)", "FLUSH PRIVILEGES",
                         "CREATE EVENT d.e\(round) ON SCHEDULE EVERY 1 DAY DISABLE DO DO 0",
                     ] { try client.run(sql) }
-                    let writers = try next.root("SELECT @@gtid_binlog_state").split(separator: ",").compactMap { UInt32($0.split(separator: "-")[1]) }
+                    let writers = try next.root("SELECT @@gtid_binlog_state").split(separator: ",").compactMap {
+                        UInt32($0.split(separator: "-")[1])
+                    }
                     #expect(!writers.isEmpty && writers.allSatisfy { $0 < 0xffff_ff00 }, "\(writers)")
                 }
                 try cluster.requireSameEverywhere()
@@ -71,38 +95,63 @@ extension ClusterTier {
 
         @Test func `a statement that has not run changes no cluster setting`() throws {
             try Cluster.withAccounts(slaves: 0, making: ["CREATE USER app@localhost IDENTIFIED BY 'p'"]) { cluster in
-                let (boss, app) = (try cluster.master.login("boss"), try Driver(cluster.master, user: "app", password: "p", flags: 1 << 16))
+                let (boss, app) = (
+                    try cluster.master.login("boss"),
+                    try Driver(cluster.master, user: "app", password: "p", flags: 1 << 16)
+                )
                 try boss.ok("SET GLOBAL time_zone = '+02:00'")
                 let set = "SET GLOBAL time_zone = DEFAULT"
-                for sql in [set, "SELECT 1; \(set)", "IF 0 THEN \(set); END IF", "/*M!999999 \(set) */"] { _ = try? app.run(sql) }
+                for sql in [set, "SELECT 1; \(set)", "IF 0 THEN \(set); END IF", "/*M!999999 \(set) */"] {
+                    _ = try? app.run(sql)
+                }
                 #expect(try boss.rows(".settings") == ["time_zone|+02:00"])
             }
         }
 
         @Test func `events run on the master only, and keep their status through changes of master`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, what CHAR(5), server INT UNSIGNED)"]) { cluster in
+            try Cluster.runWithSchema([
+                "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, what CHAR(5), server INT UNSIGNED)"
+            ]) { cluster in
                 let master = try Driver(cluster.master, database: "d")
                 for name in ["tick", "never"] {
-                    try master.run("CREATE EVENT \(name) ON SCHEDULE EVERY 1 SECOND DO INSERT INTO t VALUES (NULL, '\(name)', @@GLOBAL.server_id)")
+                    try master.run(
+                        """
+                        CREATE EVENT \(name) ON SCHEDULE EVERY 1 SECOND DO INSERT INTO t VALUES (NULL, '\(name)', \
+                        @@GLOBAL.server_id)
+                        """
+                    )
                     #expect(master.warnings == 1)
                 }
                 try master.run("ALTER EVENT never DISABLE")
-                let list = "SELECT EVENT_NAME, STATUS, DEFINER, CHARACTER_SET_CLIENT, COLLATION_CONNECTION FROM information_schema.EVENTS ORDER BY 1"
+                let list =
+                    """
+                    SELECT EVENT_NAME, STATUS, DEFINER, CHARACTER_SET_CLIENT, COLLATION_CONNECTION FROM \
+                    information_schema.EVENTS ORDER BY 1
+                    """
                 let events = try master.run(list)
                 #expect(try master.run("SELECT @@event_scheduler, COUNT(*) FROM t") == ["OFF|0"])
                 try master.run("SET GLOBAL event_scheduler = ON")
-                for change in [{}, { try cluster.switchOver(to: cluster.slave(1)) }, cluster.replaceMaster] as [() throws -> Void] {
+                for change in [{}, { try cluster.switchOver(to: cluster.slave(1)) }, cluster.replaceMaster]
+                    as [() throws -> Void]
+                {
                     try change()
                     let leader = try Driver(cluster.waitForLeader(), database: "d")
-                    try waitUntil("the event runs") { try leader.run("SELECT 1 FROM t WHERE server = @@GLOBAL.server_id LIMIT 1") == ["1"] }
+                    try waitUntil("the event runs") {
+                        try leader.run("SELECT 1 FROM t WHERE server = @@GLOBAL.server_id LIMIT 1") == ["1"]
+                    }
                     #expect(try leader.run(list) == events && leader.run("SELECT DISTINCT what FROM t") == ["tick"])
                     for node in cluster.nodes {
                         let driver = try Driver(node)
                         try driver.run(".consistency local")
-                        #expect(try driver.run("SELECT @@event_scheduler") == [node === cluster.leader ? "ON" : "OFF"], "\(node.name)")
+                        #expect(
+                            try driver.run("SELECT @@event_scheduler") == [node === cluster.leader ? "ON" : "OFF"],
+                            "\(node.name)"
+                        )
                     }
                 }
-                for node in cluster.nodes { try waitUntil("\(node.name) is healthy") { node.health?.hasPrefix("All is well") == true } }
+                for node in cluster.nodes {
+                    try waitUntil("\(node.name) is healthy") { node.health?.hasPrefix("All is well") == true }
+                }
             }
         }
 
@@ -110,18 +159,30 @@ extension ClusterTier {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT)"]) { cluster in
                 let client = "--no-defaults -S \(cluster.master.driverSocket) -uany"
                 for command in [
-                    "mariadb-tzinfo-to-sql /usr/share/zoneinfo/Australia | mariadb \(client) mysql", "mariadb-slap \(client) --auto-generate-sql",
-                    "mariadb-check \(client) --all-databases", "mariadb-dump \(client) --all-databases",
+                    "mariadb-tzinfo-to-sql /usr/share/zoneinfo/Australia | mariadb \(client) mysql",
+                    "mariadb-slap \(client) --auto-generate-sql", "mariadb-check \(client) --all-databases",
+                    "mariadb-dump \(client) --all-databases",
                 ] {
                     let result = Processes.shell(command)
                     #expect(result.code == 0, "\(command): \(result.output.suffix(300))")
                 }
                 let master = try Driver(cluster.master, database: "d")
-                try master.run("/*!50001 CREATE */ /*!50013 DEFINER=`root`@`localhost` SQL SECURITY DEFINER */ /*!50001 VIEW v AS SELECT i FROM t */")
+                try master.run(
+                    """
+                    /*!50001 CREATE */ /*!50013 DEFINER=`root`@`localhost` SQL SECURITY DEFINER */ /*!50001 VIEW v AS \
+                    SELECT i FROM t */
+                    """
+                )
                 #expect(try master.refused(1227, "CREATE DEFINER=app@localhost PROCEDURE p() DO 1").contains("DEFINER"))
                 try cluster.waitForSlaves()
-                let read = "SELECT CONVERT_TZ('2024-01-01 12:00:00', '+00:00', 'Perth'), DEFINER FROM information_schema.VIEWS WHERE TABLE_NAME = 'v'"
-                for node in cluster.nodes { #expect(try Driver(node).run(read) == ["2024-01-01 20:00:00|ddbnode_client@localhost"]) }
+                let read =
+                    """
+                    SELECT CONVERT_TZ('2024-01-01 12:00:00', '+00:00', 'Perth'), DEFINER FROM information_schema.VIEWS \
+                    WHERE TABLE_NAME = 'v'
+                    """
+                for node in cluster.nodes {
+                    #expect(try Driver(node).run(read) == ["2024-01-01 20:00:00|ddbnode_client@localhost"])
+                }
             }
         }
     }

@@ -4,7 +4,11 @@ import Testing
 extension LongTier {
     /// Databases that hold data before they belong to a cluster, or more of it than a small test has.
     @Suite struct ExistingDataTests {
-        private let shop = "CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY); INSERT INTO d.t VALUES (1), (2), (3)"
+        private let shop =
+            """
+            CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY); INSERT INTO d.t VALUES (1), (2), \
+            (3)
+            """
 
         /// Gives the node the files of a server that ran by itself.
         private func adopt(_ node: NodeProcess, in cluster: Cluster, _ options: [String]) throws {
@@ -12,14 +16,20 @@ extension LongTier {
             try server.root("DROP DATABASE ddbnode; \(shop); SHUTDOWN")
             let files = "\(cluster.root)/former-\(node.name)/mariadb"
             try waitUntil("the server stops") { Files.text("\(files)/mariadb.pid") == nil }
-            #expect(Processes.shell("rm -r \(node.data)/mariadb \(files)/ddbnode.log-origin && mv \(files) \(node.data)/mariadb").code == 0)
+            #expect(
+                Processes.shell(
+                    "rm -r \(node.data)/mariadb \(files)/ddbnode.log-origin && mv \(files) \(node.data)/mariadb"
+                ).code == 0
+            )
         }
 
         @Test(arguments: [[], ["--log-bin=binlog", "--server-id=1001"]])
         func `slaves get an adopted database by snapshot before they vote`(options: [String]) throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            for name in ["master", "slave1", "slave2"] { try cluster.add(name, ["failover": #"{"mode": "automatic"}"#]) }
+            for name in ["master", "slave1", "slave2"] {
+                try cluster.add(name, ["failover": #"{"mode": "automatic"}"#])
+            }
             try adopt(cluster.master, in: cluster, options)
             for node in cluster.nodes { try node.launch() }
             try cluster.master.waitUntilServing()
@@ -41,7 +51,9 @@ extension LongTier {
             }
         }
 
-        @Test(arguments: [77, 1001]) func `slaves follow an external master whose sessions are older than its node`(serverID: Int) throws {
+        @Test(arguments: [77, 1001]) func `slaves follow an external master whose sessions are older than its node`(
+            serverID: Int
+        ) throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=\(serverID)"])
@@ -57,7 +69,9 @@ extension LongTier {
                     try master.connect().ok("INSERT INTO d.t VALUES ()")
                     try application.run("INSERT INTO d.t VALUES ()")
                 }
-                try waitUntil("round \(round) arrives") { try slave.connect().run("SELECT COUNT(*) FROM d.t").rows == [["\(3 + 6 * round)"]] }
+                try waitUntil("round \(round) arrives") {
+                    try slave.connect().run("SELECT COUNT(*) FROM d.t").rows == [["\(3 + 6 * round)"]]
+                }
                 guard round < 3 else { break }
                 try slave.stop()
                 if round == 2 { Processes.shell("rm -r \(slave.data)/journal") }
@@ -70,7 +84,8 @@ extension LongTier {
 
         @Test func `a private slave takes a physical snapshot although the first donor is external`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "INSERT INTO d.t VALUES (1)"] {
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "INSERT INTO d.t VALUES (1)"]
+                {
                     try cluster.master.connect().ok(sql)
                 }
                 try cluster.master.root("CREATE USER app@localhost")
@@ -79,7 +94,9 @@ extension LongTier {
                 try external.launch()
                 try external.waitUntilServing(within: 120)
                 // The master also keeps the last 4 MB of its log in memory.
-                try cluster.master.root("CREATE TABLE d.large SELECT seq, REPEAT('x', 60000) AS body FROM d.seq_1_to_100")
+                try cluster.master.root(
+                    "CREATE TABLE d.large SELECT seq, REPEAT('x', 60000) AS body FROM d.seq_1_to_100"
+                )
                 try cluster.waitForSlaves()
                 try cluster.master.purgeBinlog()
                 let slave = try cluster.add("slave")
@@ -87,12 +104,16 @@ extension LongTier {
                 try slave.waitUntilServing(within: 120)
                 let masterLog = cluster.master.logText
                 #expect(slave.logs("the snapshot is in use") && !masterLog.contains("kind=logical"))
-                #expect(try slave.root("SELECT (SELECT COUNT(*) FROM d.t), COUNT(*) FROM mysql.user WHERE user = 'app'") == "1\t1")
+                #expect(
+                    try slave.root("SELECT (SELECT COUNT(*) FROM d.t), COUNT(*) FROM mysql.user WHERE user = 'app'")
+                        == "1\t1"
+                )
             }
         }
 
         @Test func `a node starts with an option that only check-config refuses`() throws {
-            try Cluster.run(slaves: 0, ["database": #"{"options": {"init_connect": "SET NAMES utf8mb4"}}"#]) { cluster in
+            try Cluster.run(slaves: 0, ["database": #"{"options": {"init_connect": "SET NAMES utf8mb4"}}"#]) {
+                cluster in
                 try cluster.master.connect().ok("SELECT 1")
                 #expect(cluster.master.logs("database.options.init_connect: a node reuses its database connections"))
             }
@@ -102,27 +123,46 @@ extension LongTier {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let manual = repositoryRoot + "/Docs/ExistingDatabases.md"
-            let grants = try #require(Files.text(manual)).matches(of: /(?m)^GRANT [^;`]* TO ddbnode@localhost[^;]*;/).map { String($0.0) }
+            let grants = try #require(Files.text(manual)).matches(of: /(?m)^GRANT [^;`]* TO ddbnode@localhost[^;]*;/)
+                .map { String($0.0) }
             try #require(grants.count == 2)
-            let servers = try [1, 2].map { try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=9\($0)"]) }
+            let servers = try [1, 2].map {
+                try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=9\($0)"])
+            }
             for (name, server) in zip(["master", "slave"], servers) {
-                try server.root("SET sql_log_bin=0; DROP DATABASE ddbnode; CREATE USER ddbnode@localhost IDENTIFIED BY 'p'; \(grants.joined())")
+                try server.root(
+                    """
+                    SET sql_log_bin=0; DROP DATABASE ddbnode; CREATE USER ddbnode@localhost IDENTIFIED BY 'p'; \
+                    \(grants.joined())
+                    """
+                )
                 let node = try cluster.add(
-                    name, ["database": #"{"mode": "external", "socket": "\#(server.socket)", "user": "ddbnode", "password": "p"}"#])
+                    name,
+                    [
+                        "database":
+                            #"{"mode": "external", "socket": "\#(server.socket)", "user": "ddbnode", "password": "p"}"#
+                    ]
+                )
                 try node.launch()
                 try node.waitUntilServing()
             }
             try servers[0].root(shop)
-            try waitUntil("the slave follows") { try cluster.slave(1).connect().run("SELECT COUNT(*) FROM d.t").rows == [["3"]] }
+            try waitUntil("the slave follows") {
+                try cluster.slave(1).connect().run("SELECT COUNT(*) FROM d.t").rows == [["3"]]
+            }
             try waitUntil("all is well") { try cluster.slave(1).status("health").hasPrefix("All is well") }
         }
 
         @Test func `a snapshot replaces 1,500 databases of an external slave`() throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            let servers = try [1, 2].map { try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=\($0)"]) }
+            let servers = try [1, 2].map {
+                try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=\($0)"])
+            }
             try servers[0].root("SET sql_log_bin=0; \(shop)")
-            try servers[1].root("SET sql_log_bin=0; " + (1...1500).map { "CREATE DATABASE e\($0)" }.joined(separator: ";"))
+            try servers[1].root(
+                "SET sql_log_bin=0; " + (1...1500).map { "CREATE DATABASE e\($0)" }.joined(separator: ";")
+            )
             for (name, server) in zip(["master", "slave"], servers) {
                 let node = try cluster.add(name, server.settings)
                 try node.launch()

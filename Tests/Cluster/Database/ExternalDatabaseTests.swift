@@ -18,15 +18,21 @@ extension ClusterTier {
             #expect(!node.logText.contains("gtid_domain_id is"))
         }
 
-        @Test(arguments: [false, true]) func `it is told whether the server hears where clients are`(isLet: Bool) throws {
+        @Test(arguments: [false, true]) func `it is told whether the server hears where clients are`(isLet: Bool) throws
+        {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            let more = ["--server-id=1", "--skip-name-resolve"] + (isLet ? ["--proxy-protocol-networks=localhost"] : [])
+            let more =
+                ["--server-id=1", "--skip-name-resolve"] + (isLet ? ["--proxy-protocol-networks=localhost"] : [])
             let server = try ExternalServer(cluster, "db", ExternalServer.right + more)
             try server.root("CREATE USER boss@localhost IDENTIFIED BY 'p'")
             try server.root("GRANT ALL ON *.* TO boss@localhost")
             let node = try cluster.add(
-                "master", server.settings.merging(["authentication": #""accounts""#, "cluster": #"{"secret": "of these tests alone"}"#]) { $1 })
+                "master",
+                server.settings.merging([
+                    "authentication": #""accounts""#, "cluster": #"{"secret": "of these tests alone"}"#,
+                ]) { $1 }
+            )
             try node.launch()
             try waitUntil("it lets accounts in") { (try? node.connect().run(".auth boss p").error == nil) ?? false }
             let boss = try node.connect()
@@ -53,7 +59,9 @@ extension ClusterTier {
             try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, r DOUBLE)")
             try client.ok("INSERT INTO d.t SELECT seq, RAND() FROM seq_1_to_500")
             try cluster.waitForSlaves()
-            #expect(try cluster.slave(1).connect().rows("CHECKSUM TABLE d.t") == (try client.rows("CHECKSUM TABLE d.t")))
+            #expect(
+                try cluster.slave(1).connect().rows("CHECKSUM TABLE d.t") == (try client.rows("CHECKSUM TABLE d.t"))
+            )
             try cluster.slave(1).connect().ok("INSERT INTO d.t VALUES (1000, 1)")
             #expect(try client.value("SELECT COUNT(*) FROM d.t") == "501")
         }

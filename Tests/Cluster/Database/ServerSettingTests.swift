@@ -11,7 +11,9 @@ extension LongTier {
     @Suite struct ServerSettingTests {
         @Test func `with autocommit off on the server, a driver is told so and no acknowledged write is lost`() throws {
             try Cluster.run(slaves: 1, databaseOptions(#""autocommit": 0"#)) { cluster in
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (who VARCHAR(20))"] { try cluster.master.connect().ok(sql) }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (who VARCHAR(20))"] {
+                    try cluster.master.connect().ok(sql)
+                }
                 try cluster.waitForSlaves()
                 for node in cluster.nodes {
                     try node.connect().ok("INSERT INTO d.t VALUES ('text')")
@@ -26,20 +28,26 @@ extension LongTier {
                     for sql in ["SET autocommit=1", "INSERT INTO d.t VALUES ('driver')"] { try other.run(sql) }
                     #expect(other.isAutocommit)
                 }
-                #expect(try cluster.master.root("SELECT GROUP_CONCAT(who ORDER BY who) FROM d.t") == "driver,driver,text,text")
+                #expect(
+                    try cluster.master.root("SELECT GROUP_CONCAT(who ORDER BY who) FROM d.t")
+                        == "driver,driver,text,text"
+                )
                 try cluster.master.connect().ok("SET GLOBAL autocommit=1")
                 try waitUntil("new sessions follow the server") { try Driver(cluster.master).isAutocommit }
             }
         }
 
         @Test func `a driver escapes values by the server's sql_mode, and is offered its collation`() throws {
-            let options = #""sql_mode": "TRADITIONAL,NO_BACKSLASH_ESCAPES", "character_set_server": "latin1", "collation_server": "latin1_bin""#
+            let options =
+                #""sql_mode": "TRADITIONAL,NO_BACKSLASH_ESCAPES", "character_set_server": "latin1", "collation_server": "latin1_bin""#
             try Cluster.run(slaves: 1, databaseOptions(options)) { cluster in
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.waitForSlaves()
                 let value = #"C:\dir\' OR 'x"#
                 for node in cluster.nodes {
-                    for prepare in [{ _ in }, { try $0.ping() }, { try $0.reset() }, { try $0.run("USE d") }] as [(Driver) throws -> Void] {
+                    for prepare in [{ _ in }, { try $0.ping() }, { try $0.reset() }, { try $0.run("USE d") }]
+                        as [(Driver) throws -> Void]
+                    {
                         let driver = try Driver(node)
                         try prepare(driver)
                         #expect(try driver.run("SELECT \(driver.literal(value))") == [value])
@@ -51,10 +59,14 @@ extension LongTier {
         }
 
         @Test(arguments: [
-            (#""character_set_server": "latin1""#, "latin1_swedish_ci"), (#""collation_server": "latin1_bin""#, "latin1_bin"),
+            (#""character_set_server": "latin1""#, "latin1_swedish_ci"),
+            (#""collation_server": "latin1_bin""#, "latin1_bin"),
             (#""collation_server": "utf8mb4_unicode_ci""#, "utf8mb4_unicode_ci"),
         ])
-        func `a character set needs no collation beside it, nor a collation a character set`(option: String, collation: String) throws {
+        func `a character set needs no collation beside it, nor a collation a character set`(
+            option: String,
+            collation: String
+        ) throws {
             try Cluster.run(slaves: 0, databaseOptions(option)) { cluster in
                 let found = try cluster.master.root("SELECT @@GLOBAL.collation_server")
                 #expect(found == collation)
@@ -65,14 +77,21 @@ extension LongTier {
             try Cluster.run(slaves: 1) { cluster in
                 for node in cluster.nodes {
                     let (driver, socket) = (try Driver(node), node.driverSocket)
-                    #expect(try driver.run("SELECT @@socket, CONCAT(@@GLOBAL.`socket`, '!'), @@port") == ["\(socket)|\(socket)!|0"])
+                    #expect(
+                        try driver.run("SELECT @@socket, CONCAT(@@GLOBAL.`socket`, '!'), @@port") == [
+                            "\(socket)|\(socket)!|0"
+                        ]
+                    )
                     #expect(try node.connect().ok("SELECT @@socket").columns == ["@@socket"])
                     for sql in [
                         "SELECT @@socket", "SHOW VARIABLES LIKE 'socket'", "SHOW GLOBAL VARIABLES",
                         "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_VARIABLES WHERE VARIABLE_NAME = 'SOCKET'",
                     ] {
                         for rows in [try driver.run(sql), try driver.prepare(sql).run()] {
-                            #expect(rows.contains { $0.hasSuffix(socket) } && !rows.contains { $0.contains(node.socket) }, "\(sql)")
+                            #expect(
+                                rows.contains { $0.hasSuffix(socket) } && !rows.contains { $0.contains(node.socket) },
+                                "\(sql)"
+                            )
                         }
                     }
                     #expect(try driver.run("EXECUTE IMMEDIATE 'SELECT @@socket'") != [node.socket])
@@ -80,9 +99,12 @@ extension LongTier {
             }
         }
 
-        @Test func `a request beyond 64 MiB passes through master and slave when max_allowed_packet allows it`() throws {
+        @Test func `a request beyond 64 MiB passes through master and slave when max_allowed_packet allows it`() throws
+        {
             try Cluster.run(slaves: 1, databaseOptions(#""max_allowed_packet": "256M""#)) { cluster in
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (b LONGBLOB)"] { try cluster.master.connect().ok(sql) }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (b LONGBLOB)"] {
+                    try cluster.master.connect().ok(sql)
+                }
                 let value = String(repeating: "x", count: 66 << 20)
                 for node in cluster.nodes {
                     let driver = try Driver(node)
@@ -101,30 +123,47 @@ extension LongTier {
                 Processes.shell("rm -r \(slave.data)/mariadb")
                 try slave.launch()
                 let name = option.split(separator: "\"")[0]
-                try waitUntil("it says why", within: 60) { (try? slave.status("health"))?.contains("\(name) is ") ?? false }
+                try waitUntil("it says why", within: 60) {
+                    (try? slave.status("health"))?.contains("\(name) is ") ?? false
+                }
                 #expect(try cluster.master.status("members") == "1=voter")
             }
         }
 
         @Test func `a refused dump of the mysql database has changed no privilege`() throws {
             try Cluster.withAccounts(slaves: 0, making: []) { cluster in
-                let (node, login) = (cluster.master, "--no-defaults --skip-ssl -S \(cluster.master.driverSocket) -uboss -pp")
-                #expect(Processes.shell("mariadb-dump \(login) --single-transaction --databases mysql > \(node.home)/dump").code == 0)
-                for sql in ["CREATE USER crm@localhost", "GRANT ALL ON crm.* TO crm@localhost"] { try node.login("boss").ok(sql) }
+                let (node, login) = (
+                    cluster.master, "--no-defaults --skip-ssl -S \(cluster.master.driverSocket) -uboss -pp"
+                )
+                #expect(
+                    Processes.shell("mariadb-dump \(login) --single-transaction --databases mysql > \(node.home)/dump")
+                        .code == 0
+                )
+                for sql in ["CREATE USER crm@localhost", "GRANT ALL ON crm.* TO crm@localhost"] {
+                    try node.login("boss").ok(sql)
+                }
                 let load = Processes.shell("mariadb \(login) < \(node.home)/dump 2>&1")
                 #expect(load.code != 0 && load.output.contains("--ignore-database=mysql"), "\(load.output)")
                 let boss = try node.login("boss")
-                for sql in ["TRUNCATE mysql.db", "RENAME TABLE mysql.db TO mysql.old", "CREATE OR REPLACE TABLE mysql.proc (i INT)"] {
+                for sql in [
+                    "TRUNCATE mysql.db", "RENAME TABLE mysql.db TO mysql.old",
+                    "CREATE OR REPLACE TABLE mysql.proc (i INT)",
+                ] {
                     try boss.refused("NODE-OWNED", sql)
                 }
                 #expect(try boss.value("SELECT COUNT(*) FROM mysql.db WHERE User = 'crm'") == "1")
-                for sql in ["CREATE DATABASE d", "USE d", "CREATE TABLE db SELECT * FROM mysql.db", "DROP TABLE db"] { try boss.ok(sql) }
+                for sql in ["CREATE DATABASE d", "USE d", "CREATE TABLE db SELECT * FROM mysql.db", "DROP TABLE db"] {
+                    try boss.ok(sql)
+                }
             }
         }
 
         @Test func `a text session finds its diagnostics after other clients' statements`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v VARCHAR(2), n INT)", "INSERT INTO d.t SELECT 'x', seq FROM d.seq_1_to_20"] {
+                for sql in [
+                    "CREATE DATABASE d", "CREATE TABLE d.t (v VARCHAR(2), n INT)",
+                    "INSERT INTO d.t SELECT 'x', seq FROM d.seq_1_to_20",
+                ] {
                     try cluster.master.connect().ok(sql)
                 }
                 try cluster.waitForSlaves()
@@ -151,20 +190,35 @@ extension LongTier {
         @Test func `the syntax and variables of the server's version work alike on all nodes`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 let client = try cluster.master.connect()
-                for sql in ["CREATE DATABASE d", "USE d", "CREATE USER app", "GRANT ALL ON d.* TO app", "SET SESSION tx_read_only=0"] {
+                for sql in [
+                    "CREATE DATABASE d", "USE d", "CREATE USER app", "GRANT ALL ON d.* TO app",
+                    "SET SESSION tx_read_only=0",
+                ] {
                     try client.ok(sql)
                 }
                 try client.refused("NODE-OWNED", "SET GLOBAL max_binlog_total_size=1000000")
                 let newer = [
                     "CREATE TABLE v (id INT PRIMARY KEY, e VECTOR(3) NOT NULL)", "CREATE VECTOR INDEX vi ON v (e)",
                     "CREATE PACKAGE p PROCEDURE a(); FUNCTION f() RETURNS INT; END",
-                    "CREATE PACKAGE BODY p DECLARE n INT; PROCEDURE a() SELECT n; FUNCTION f() RETURNS INT RETURN n; SET n = 1; END",
-                    "CREATE TRIGGER g BEFORE UPDATE OF id, e ON v FOR EACH ROW SET NEW.id = 1", "SET block_encryption_mode='aes-256-ecb'",
+                    """
+                    CREATE PACKAGE BODY p DECLARE n INT; PROCEDURE a() SELECT n; FUNCTION f() RETURNS INT RETURN n; \
+                    SET n = 1; END
+                    """,
+                    "CREATE TRIGGER g BEFORE UPDATE OF id, e ON v FOR EACH ROW SET NEW.id = 1",
+                    "SET block_encryption_mode='aes-256-ecb'",
                 ]
                 // On 10.11 the server refuses them. The gate must not.
                 let isNewer = try cluster.master.status("database.version").hasPrefix("11.")
-                for sql in newer { if isNewer { try client.ok(sql) } else { #expect(Int(try client.run(sql).error?.code ?? "") != nil, "\(sql)") } }
-                if isNewer { try client.refused("NOT-REPEATABLE", "ALTER TABLE v ADD s BLOB DEFAULT (AES_ENCRYPT(id, 'k'))") }
+                for sql in newer {
+                    if isNewer {
+                        try client.ok(sql)
+                    } else {
+                        #expect(Int(try client.run(sql).error?.code ?? "") != nil, "\(sql)")
+                    }
+                }
+                if isNewer {
+                    try client.refused("NOT-REPEATABLE", "ALTER TABLE v ADD s BLOB DEFAULT (AES_ENCRYPT(id, 'k'))")
+                }
                 try cluster.requireSameEverywhere()
             }
         }

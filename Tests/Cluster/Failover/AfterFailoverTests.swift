@@ -22,12 +22,14 @@ extension LongTier {
 
         /// What it shows; nil when it shows nothing now.
         private func values(_ node: NodeProcess) -> [String]? {
-            guard let reply = try? node.connect(timeout: 2).run("SELECT v FROM d.t ORDER BY v"), reply.error == nil else { return nil }
+            guard let reply = try? node.connect(timeout: 2).run("SELECT v FROM d.t ORDER BY v"), reply.error == nil
+            else { return nil }
             return reply.rows.map { $0.first?.flatMap { $0 } ?? "NULL" }
         }
 
         @Test func `who waits for a write that was taken back is not told that it is there`() throws {
-            try Cluster.run(Self.automatic(3000).merging(["replication": #"{"ackTimeoutMs": 300}"#]) { $1 }) { cluster in
+            try Cluster.run(Self.automatic(3000).merging(["replication": #"{"ackTimeoutMs": 300}"#]) { $1 }) {
+                cluster in
                 try fill(cluster)
                 let old = cluster.master
                 for slave in cluster.slaves { slave.kill() }
@@ -40,11 +42,16 @@ extension LongTier {
                 for value in 10...13 { try client.ok("INSERT INTO d.t VALUES (\(value))") }
                 try old.launch()
                 try old.waitUntilServing()
-                for node in cluster.nodes { #expect(try node.connect().refused("WAIT-TIMEOUT", ".wait \(gtid) 20000").contains("rolled back")) }
+                for node in cluster.nodes {
+                    #expect(try node.connect().refused("WAIT-TIMEOUT", ".wait \(gtid) 20000").contains("rolled back"))
+                }
             }
         }
 
-        @Test func `a session is told that what it had set is gone with the master it was on, where it can't be set again`() throws {
+        @Test
+        func `a session is told that what it had set is gone with the master it was on, where it can't be set again`()
+            throws
+        {
             try Cluster.run(Self.automatic(1000)) { cluster in
                 try fill(cluster)
                 let (variable, commit) = (try cluster.master.connect(), try cluster.master.connect())
@@ -58,7 +65,9 @@ extension LongTier {
                 try once.refused("CONNECTION-LOST", "INSERT INTO d.t VALUES (6)")
                 try variable.refused("CONNECTION-LOST", "INSERT INTO d.t VALUES (@x)")
                 // Between two transactions it is set again.
-                for sql in ["INSERT INTO d.t VALUES (9)", "ROLLBACK", "INSERT INTO d.t VALUES (1)", "COMMIT"] { try commit.ok(sql) }
+                for sql in ["INSERT INTO d.t VALUES (9)", "ROLLBACK", "INSERT INTO d.t VALUES (1)", "COMMIT"] {
+                    try commit.ok(sql)
+                }
                 try variable.ok("INSERT INTO d.t VALUES (1)")
                 try waitUntil("it is master") { try cluster.slave(1).connect().ok(".role").word("role") == "master" }
                 // What an account of the node's does for it leaves that be.
@@ -86,15 +95,22 @@ extension LongTier {
             }
         }
 
-        @Test func `a master by force that wrote, and purged its binlog, keeps its writes, and the others take one copy`() throws {
+        @Test
+        func `a master by force that wrote, and purged its binlog, keeps its writes, and the others take one copy`()
+            throws
+        {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#]) { cluster in
                 try fill(cluster)
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
                 let (forced, others) = (cluster.slave(2), [cluster.master, cluster.slave(1)])
                 for node in cluster.nodes { node.kill() }
                 try forced.launch()
-                try waitUntil("it is made master") { (try? forced.connect().run(".promote force").error == nil) ?? false }
-                try waitUntil("it takes writes") { (try? forced.connect().run("INSERT INTO d.t VALUES (100)").error == nil) ?? false }
+                try waitUntil("it is made master") {
+                    (try? forced.connect().run(".promote force").error == nil) ?? false
+                }
+                try waitUntil("it takes writes") {
+                    (try? forced.connect().run("INSERT INTO d.t VALUES (100)").error == nil) ?? false
+                }
                 for value in 101...120 { try forced.connect().ok("INSERT INTO d.t VALUES (\(value))") }
                 // Its binlog does not reach back to where the two logs part.
                 try forced.purgeBinlog()
@@ -106,7 +122,9 @@ extension LongTier {
                 }
                 try forced.launch()
                 for node in others {
-                    try waitUntil("\(node.name) has what the forced master has", within: 60) { values(node) == (100...121).map { "\($0)" } }
+                    try waitUntil("\(node.name) has what the forced master has", within: 60) {
+                        values(node) == (100...121).map { "\($0)" }
+                    }
                     let copies = node.logText.components(separatedBy: "taking a snapshot").count - 1
                     #expect(copies <= 1, "\(copies) copies")
                 }
@@ -117,7 +135,8 @@ extension LongTier {
 
         @Test func `a former master that parted long ago is built again`() throws {
             let lossy = [
-                "failover": #"{"mode": "automatic", "electionTimeoutMs": 8000, "mayLoseWrites": true}"#, "replication": #"{"acks": 0}"#,
+                "failover": #"{"mode": "automatic", "electionTimeoutMs": 8000, "mayLoseWrites": true}"#,
+                "replication": #"{"acks": 0}"#,
             ]
             try Cluster.run(lossy) { cluster in
                 try fill(cluster)
@@ -133,7 +152,10 @@ extension LongTier {
                 try cluster.slave(1).connect().ok("INSERT INTO d.t VALUES (10)")
                 try old.launch()
                 try waitUntil("it has what the master has") { values(old) == ["10"] }
-                #expect(try old.status("writes.cut_off").hasPrefix("after "), "its last writes were acknowledged without a copy")
+                #expect(
+                    try old.status("writes.cut_off").hasPrefix("after "),
+                    "its last writes were acknowledged without a copy"
+                )
             }
         }
 
@@ -143,7 +165,8 @@ extension LongTier {
                 let (old, new) = (cluster.master, cluster.slave(1))
                 try old.connect().ok("INSERT INTO d.t VALUES (1)")
                 try cluster.waitForSlaves()
-                // A write that bypasses the node just before a crash is noticed at the next start, and a snapshot replaces the database.
+                // A write that bypasses the node just before a crash is noticed at the next start, and a snapshot
+                // replaces the database.
                 try new.hold()
                 try new.root("INSERT INTO d.t VALUES (99)")
                 new.kill()

@@ -3,7 +3,8 @@ import Glibc
 import Testing
 
 extension ClusterTier {
-    /// The causes of a long takeover: blocking readers, tables without a key, and slaves that are slower than their master.
+    /// The causes of a long takeover: blocking readers, tables without a key, and slaves that are slower than their
+    /// master.
     @Suite struct BoundedFailoverTests {
         private func blockDDL(on slave: NodeProcess) throws -> Driver {
             let reader = try Driver(slave, database: "d")
@@ -15,8 +16,13 @@ extension ClusterTier {
 
         @Test(arguments: ["ALTER TABLE d.report ADD c INT", "RENAME TABLE d.report TO d.old"])
         func `a reader that blocks DDL is ended after its grace, and others stay`(ddl: String) throws {
-            try Cluster.runWithSchema(Self.report, NodeProcess.web.merging(["replication": #"{"readerGraceMs": 500}"#]) { $1 }) { cluster in
-                let (reader, bystander) = (try blockDDL(on: cluster.slave(1)), try Driver(cluster.slave(1), database: "d"))
+            try Cluster.runWithSchema(
+                Self.report,
+                NodeProcess.web.merging(["replication": #"{"readerGraceMs": 500}"#]) { $1 }
+            ) { cluster in
+                let (reader, bystander) = (
+                    try blockDDL(on: cluster.slave(1)), try Driver(cluster.slave(1), database: "d")
+                )
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM t"] { try bystander.run(sql) }
                 try cluster.master.connect().ok(ddl)
                 try cluster.waitForSlaves(within: 20)
@@ -54,16 +60,26 @@ extension ClusterTier {
 
         @Test func `bulk changes of tables without a key are applied with an index that nobody sees`() throws {
             let columns =
-                "at INT, note VARCHAR(300), body TEXT, price DECIMAL(12,3), seen DATETIME(3), kind ENUM('a','b'), flags BIT(9), tag CHAR(80)"
-            let tables = ["inno": "(\(columns))", "isam": "(\(columns)) ENGINE=MyISAM", "odd name": "(\(columns), KEY (kind))"]
+                """
+                at INT, note VARCHAR(300), body TEXT, price DECIMAL(12,3), seen DATETIME(3), kind ENUM('a','b'), flags \
+                BIT(9), tag CHAR(80)
+                """
+            let tables = [
+                "inno": "(\(columns))", "isam": "(\(columns)) ENGINE=MyISAM", "odd name": "(\(columns), KEY (kind))",
+            ]
             let schema = tables.flatMap { name, definition in
                 [
                     "CREATE TABLE `\(name)` \(definition)",
-                    "INSERT INTO `\(name)` SELECT seq DIV 2, MD5(seq DIV 2), NULL, 1.5, '2020-01-01', 'a', 5, 'ü' FROM seq_1_to_30000",
+                    """
+                    INSERT INTO `\(name)` SELECT seq DIV 2, MD5(seq DIV 2), NULL, 1.5, '2020-01-01', 'a', 5, 'ü' FROM \
+                    seq_1_to_30000
+                    """,
                 ]
             }
             try Cluster.runWithSchema(schema, NodeProcess.web) { cluster in
-                let (driver, watcher) = (try Driver(cluster.master, database: "d"), try Driver(cluster.slave(1), database: "d"))
+                let (driver, watcher) = (
+                    try Driver(cluster.master, database: "d"), try Driver(cluster.slave(1), database: "d")
+                )
                 for name in tables.keys {
                     let definition = try watcher.run("SHOW CREATE TABLE `\(name)`")
                     try driver.run("UPDATE `\(name)` SET body = note WHERE at > 5000")
@@ -81,7 +97,10 @@ extension ClusterTier {
         }
 
         @Test func `a temporary index does not survive a crash`() throws {
-            let schema = ["CREATE TABLE samples (at INT, note CHAR(32))", "INSERT INTO samples SELECT seq, MD5(seq) FROM seq_1_to_100000"]
+            let schema = [
+                "CREATE TABLE samples (at INT, note CHAR(32))",
+                "INSERT INTO samples SELECT seq, MD5(seq) FROM seq_1_to_100000",
+            ]
             try Cluster.runWithSchema(schema) { cluster in
                 let slave = cluster.slave(1)
                 try cluster.master.connect().ok("UPDATE d.samples SET note = 'x'")
@@ -97,19 +116,27 @@ extension ClusterTier {
         }
 
         @Test func `writes are throttled for the best slave, and not for one slow slave`() throws {
-            let schema = ["CREATE TABLE t (id INT PRIMARY KEY, n INT)", "INSERT INTO t SELECT seq, 0 FROM seq_1_to_40000"]
+            let schema = [
+                "CREATE TABLE t (id INT PRIMARY KEY, n INT)", "INSERT INTO t SELECT seq, 0 FROM seq_1_to_40000",
+            ]
             try Cluster.runWithSchema(schema, NodeProcess.web) { cluster in
                 let master = cluster.master
                 try waitUntil("a failover is possible") { Int(try master.status("failover.estimate_ms")) != nil }
                 // Without its key, a slave scans the table for each row.
-                func slowDown(_ slave: NodeProcess) throws { try slave.root("SET sql_log_bin = 0; ALTER TABLE d.t DROP PRIMARY KEY") }
+                func slowDown(_ slave: NodeProcess) throws {
+                    try slave.root("SET sql_log_bin = 0; ALTER TABLE d.t DROP PRIMARY KEY")
+                }
                 let driver = try Driver(master, database: "d")
-                func write(_ count: Int) throws { for _ in 0..<count { try driver.run("UPDATE t SET n = n + 1 WHERE id = 40000") } }
+                func write(_ count: Int) throws {
+                    for _ in 0..<count { try driver.run("UPDATE t SET n = n + 1 WHERE id = 40000") }
+                }
                 try slowDown(cluster.slave(1))
                 try write(300)
-                // On a busy machine, the other slave may fall behind too. Only a round in which it has kept up proves anything.
+                // On a busy machine, the other slave may fall behind too. Only a round in which it has kept up proves
+                // anything.
                 let reader = try Driver(cluster.slave(2), database: "d")
-                let throttledSeconds = try waitFor("the other slave keeps up for a round", within: 120) { () -> Double? in
+                let throttledSeconds = try waitFor("the other slave keeps up for a round", within: 120) {
+                    () -> Double? in
                     try waitUntil("there is no quota") { try master.status("throttle") == "off" }
                     let before = try #require(master.metric("writes_throttled_seconds_total"))
                     for _ in 0..<100 {

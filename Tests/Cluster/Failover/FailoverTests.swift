@@ -8,7 +8,9 @@ extension ClusterTier {
         private static let automatic = ["failover": #"{"mode": "automatic", "clientWaitMs": 20000}"#]
 
         /// A master without the others does not give up while it is looked at.
-        private static let patient = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "clientWaitMs": 20000}"#]
+        private static let patient = [
+            "failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "clientWaitMs": 20000}"#
+        ]
 
         private func run(_ settings: [String: String] = [:], _ body: (Cluster) throws -> Void) throws {
             try Cluster.run(Self.automatic.merging(settings) { $1 }) { cluster in
@@ -38,7 +40,9 @@ extension ClusterTier {
                 let clients = try cluster.slaves.map { try $0.connect() }
                 for (number, client) in clients.enumerated() { try client.ok("INSERT INTO d.t VALUES (\(number))") }
                 old.kill()
-                for (number, client) in clients.enumerated() { try client.ok("INSERT INTO d.t VALUES (\(10 + number))") }
+                for (number, client) in clients.enumerated() {
+                    try client.ok("INSERT INTO d.t VALUES (\(10 + number))")
+                }
                 let new = try cluster.waitForLeader()
                 #expect(new !== old)
                 #expect(try new.connect().ok(".role").word("epoch") == "2")
@@ -61,7 +65,10 @@ extension ClusterTier {
                 cluster.slave(2).signal(SIGCONT)
                 let error = try client.reply().error
                 let isMaster = try cluster.waitForLeader() === alone
-                #expect(isMaster ? error == nil : error?.message.contains("send it to the master at") ?? false, "\(error?.message ?? "-")")
+                #expect(
+                    isMaster ? error == nil : error?.message.contains("send it to the master at") ?? false,
+                    "\(error?.message ?? "-")"
+                )
             }
         }
 
@@ -92,7 +99,9 @@ extension ClusterTier {
                 try old.launch()
                 try old.waitUntilServing()
                 try requireWhole(cluster)
-                for node in cluster.nodes { #expect(try node.connect().rows("SELECT v FROM d.t") == ["10"], "\(node.name)") }
+                for node in cluster.nodes {
+                    #expect(try node.connect().rows("SELECT v FROM d.t") == ["10"], "\(node.name)")
+                }
                 #expect(old.logs("transactions=2"), "\(old.logText)")
                 let saved = Processes.shell("mariadb-binlog \(old.data)/cut-off/*.binlog | grep -c 'GTID 0-1-[34] '")
                 #expect(saved.output == "2\n", "\(saved.output)")
@@ -114,7 +123,9 @@ extension ClusterTier {
                 try requireWhole(cluster)
                 try old.connect().refused("1146", "SELECT * FROM d.lost")
                 #expect(old.logs("built again from a snapshot"))
-                let kept = Processes.shell("mariadb-binlog \(old.data)/cut-off/replaced-*/binlog.* | grep -c 'CREATE TABLE d.lost'")
+                let kept = Processes.shell(
+                    "mariadb-binlog \(old.data)/cut-off/replaced-*/binlog.* | grep -c 'CREATE TABLE d.lost'"
+                )
                 #expect(kept.output == "1\n", "\(kept.output)")
             }
         }
@@ -168,7 +179,9 @@ extension ClusterTier {
 
         @Test func `a change of master is asked for, and no client sees an error`() throws {
             try run { cluster in
-                let load = try cluster.nodes.enumerated().map { number, node in try Writer(node, from: (number + 1) * 100_000) }
+                let load = try cluster.nodes.enumerated().map { number, node in
+                    try Writer(node, from: (number + 1) * 100_000)
+                }
                 let json = try cluster.slave(1).connect()
                 try json.send(".format json\n")
                 #expect(try json.line().contains("json"))
@@ -183,7 +196,9 @@ extension ClusterTier {
                     }
                     #expect(reply.word("took_ms").flatMap { Int($0) } != nil)
                     try waitUntil("another leads") { try cluster.waitForLeader() !== old }
-                    try waitUntil("all follow") { try cluster.nodes.allSatisfy { try $0.connect().ok(".role").word("master") != "-" } }
+                    try waitUntil("all follow") {
+                        try cluster.nodes.allSatisfy { try $0.connect().ok(".role").word("master") != "-" }
+                    }
                 }
                 for writer in load { #expect(try writer.end() > 0) }
                 try requireWhole(cluster)
@@ -194,7 +209,9 @@ extension ClusterTier {
 
         @Test func `clients log in while the master changes`() throws {
             try Cluster.withAccounts(slaves: 2, Self.automatic, making: []) { cluster in
-                let old = try waitFor("a master") { try cluster.nodes.first { try $0.login("boss").ok(".role").word("role") == "master" } }
+                let old = try waitFor("a master") {
+                    try cluster.nodes.first { try $0.login("boss").ok(".role").word("role") == "master" }
+                }
                 let operators = try old.login("boss")
                 let logins = Background { [port = old.port] in
                     for _ in 0..<200 {
@@ -236,9 +253,13 @@ extension ClusterTier {
             }
         }
 
-        @Test func `sessions keep their settings over a change of master, and transactions with ids begin after it`() throws {
+        @Test func `sessions keep their settings over a change of master, and transactions with ids begin after it`()
+            throws
+        {
             try run { cluster in
-                let (setters, beginners) = (try cluster.nodes.map { try $0.connect() }, try cluster.nodes.map { try $0.connect() })
+                let (setters, beginners) = (
+                    try cluster.nodes.map { try $0.connect() }, try cluster.nodes.map { try $0.connect() }
+                )
                 for setter in setters {
                     try setter.ok("SET SESSION group_concat_max_len = 5555, sql_mode = 'ANSI_QUOTES'")
                     try setter.ok("SET NAMES latin1")
@@ -256,12 +277,18 @@ extension ClusterTier {
                         }
                         for client in beginners {
                             value += 1
-                            for sql in [".id change-\(value)", "BEGIN", "INSERT INTO d.t VALUES (\(value))", "COMMIT"] { try client.ok(sql) }
+                            for sql in [".id change-\(value)", "BEGIN", "INSERT INTO d.t VALUES (\(value))", "COMMIT"] {
+                                try client.ok(sql)
+                            }
                         }
                     }
                     #expect(try asker.reply().error == nil)
                     for setter in setters {
-                        #expect(try setter.rows("SELECT @@group_concat_max_len, @@character_set_client FROM \"d\".\"t\" LIMIT 1") == ["5555|latin1"])
+                        #expect(
+                            try setter.rows(
+                                "SELECT @@group_concat_max_len, @@character_set_client FROM \"d\".\"t\" LIMIT 1"
+                            ) == ["5555|latin1"]
+                        )
                     }
                 }
                 #expect(try cluster.waitForLeader().connect().value("SELECT COUNT(*) FROM d.t") == "\(value)")
@@ -277,7 +304,10 @@ extension ClusterTier {
                 #expect(words.contains("1 transactions or writes stayed open"), "\(words)")
                 // Whoever forgot it can be ended.
                 let connection = words.split(whereSeparator: { !$0.isNumber }).last { $0 != "1" } ?? "-"
-                #expect(Processes.shell("\(NodeProcess.binary) console \(cluster.master.data) -e 'KILL \(connection)'").code == 0)
+                #expect(
+                    Processes.shell("\(NodeProcess.binary) console \(cluster.master.data) -e 'KILL \(connection)'").code
+                        == 0
+                )
                 // One that has only read is not waited for.
                 let reader = try cluster.master.connect()
                 try reader.ok("SET autocommit=0")
@@ -288,11 +318,17 @@ extension ClusterTier {
                 for sql in ["ROLLBACK", "SELECT COUNT(*) FROM d.t", "ROLLBACK"] { try reader.ok(sql) }
                 try waitUntil("it is a slave") { try cluster.master.connect().ok(".role").word("role") == "slave" }
                 // It is refused until that one follows.
-                try waitUntil("the old one is chosen") { try cluster.slave(1).connect().run(".switchover 1").word("master") == "1" }
-                try waitUntil("it is master again") { try cluster.master.connect().ok(".role").word("role") == "master" }
+                try waitUntil("the old one is chosen") {
+                    try cluster.slave(1).connect().run(".switchover 1").word("master") == "1"
+                }
+                try waitUntil("it is master again") {
+                    try cluster.master.connect().ok(".role").word("role") == "master"
+                }
                 try cluster.slave(1).connect().refused("NOT-MASTER", ".switchover")
                 try cluster.master.connect().refused("UNKNOWN-NODE", ".switchover 9")
-                try waitUntil("another one is chosen") { try cluster.master.connect().run(".switchover 3").word("master") == "3" }
+                try waitUntil("another one is chosen") {
+                    try cluster.master.connect().run(".switchover 3").word("master") == "3"
+                }
                 try requireWhole(cluster)
             }
         }

@@ -5,14 +5,20 @@ extension ClusterTier {
     /// A switchover leaves the former master's database running, unless it has a write that a quorum may lack.
     @Suite struct PlannedChangeTests {
         private static let schema = [
-            "CREATE SEQUENCE s", "CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(s), v INT)", "INSERT INTO t (v) VALUES (0)",
+            "CREATE SEQUENCE s", "CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(s), v INT)",
+            "INSERT INTO t (v) VALUES (0)",
         ]
         private static let settings =
-            "SELECT CONCAT_WS(' ', @@read_only + 0 > 0, @@sync_binlog, @@innodb_flush_log_at_trx_commit, @@rpl_semi_sync_master_enabled)"
+            """
+            SELECT CONCAT_WS(' ', @@read_only + 0 > 0, @@sync_binlog, @@innodb_flush_log_at_trx_commit, \
+            @@rpl_semi_sync_master_enabled)
+            """
 
         @Test func `the former master's database keeps running, as a slave's`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                let (servers, slaveSettings) = (cluster.nodes.map(\.databasePID), try cluster.slave(1).root(Self.settings))
+                let (servers, slaveSettings) = (
+                    cluster.nodes.map(\.databasePID), try cluster.slave(1).root(Self.settings)
+                )
                 for target in [cluster.slave(1), cluster.master, cluster.slave(2), cluster.master, cluster.slave(1)] {
                     let old = try cluster.waitForLeader()
                     try cluster.switchOver(to: target)
@@ -26,7 +32,9 @@ extension ClusterTier {
 
                 try cluster.master.killDatabase()
                 try Driver(cluster.slave(1), database: "d").run("INSERT INTO t (v) VALUES (2)")
-                try waitUntil("it has restarted as a slave's") { (try? cluster.master.root("SELECT COUNT(*) FROM d.t")) == "17" }
+                try waitUntil("it has restarted as a slave's") {
+                    (try? cluster.master.root("SELECT COUNT(*) FROM d.t")) == "17"
+                }
                 #expect(try cluster.master.root(Self.settings) == slaveSettings)
                 try cluster.requireSameEverywhere()
             }
@@ -36,7 +44,9 @@ extension ClusterTier {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 func prepare(_ xid: String, _ statement: String, on node: NodeProcess) throws {
                     let client = try Driver(node, database: "d")
-                    for sql in ["XA START '\(xid)'", statement, "XA END '\(xid)'", "XA PREPARE '\(xid)'"] { try client.run(sql) }
+                    for sql in ["XA START '\(xid)'", statement, "XA END '\(xid)'", "XA PREPARE '\(xid)'"] {
+                        try client.run(sql)
+                    }
                     try client.reset()
                 }
                 try prepare("empty", "SELECT * FROM t", on: cluster.master)
@@ -54,13 +64,19 @@ extension ClusterTier {
             try Cluster.runWithSchema(["SET GLOBAL lock_wait_timeout = 77"]) { cluster in
                 try cluster.switchOver(to: cluster.slave(1))
                 try Driver(cluster.slave(1)).run("SET GLOBAL lock_wait_timeout = DEFAULT")
-                for node in cluster.nodes { try waitUntil("\(node.name) has it") { try node.root("SELECT @@GLOBAL.lock_wait_timeout") == "86400" } }
+                for node in cluster.nodes {
+                    try waitUntil("\(node.name) has it") {
+                        try node.root("SELECT @@GLOBAL.lock_wait_timeout") == "86400"
+                    }
+                }
             }
         }
 
         @Test func `logins on the former master wait for it`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 let request = try cluster.master.connect()
                 try request.ask(".switchover")
                 try waitUntil("it follows") {
@@ -72,7 +88,9 @@ extension ClusterTier {
 
         @Test func `a database that cannot block its commits is killed instead`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                let (server, root) = (cluster.master.databasePID, try Driver(socket: cluster.master.socket, user: "root"))
+                let (server, root) = (
+                    cluster.master.databasePID, try Driver(socket: cluster.master.socket, user: "root")
+                )
                 try root.run("BACKUP STAGE START")
                 try cluster.switchOver(to: cluster.slave(1))
                 try Driver(cluster.master, database: "d").run("INSERT INTO t (v) VALUES (1)")
@@ -83,10 +101,16 @@ extension ClusterTier {
         }
 
         @Test func `a restart reloads the whole cache`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY, v CHAR(200)) SELECT seq AS id, 'x' AS v FROM seq_1_to_300000"]) {
+            try Cluster.runWithSchema([
+                "CREATE TABLE t (id INT PRIMARY KEY, v CHAR(200)) SELECT seq AS id, 'x' AS v FROM seq_1_to_300000"
+            ]) {
                 cluster in
                 let pages = {
-                    Int(try cluster.master.root("SELECT COUNT(*) FROM information_schema.INNODB_BUFFER_PAGE_LRU WHERE PAGE_TYPE = 'INDEX'")) ?? 0
+                    Int(
+                        try cluster.master.root(
+                            "SELECT COUNT(*) FROM information_schema.INNODB_BUFFER_PAGE_LRU WHERE PAGE_TYPE = 'INDEX'"
+                        )
+                    ) ?? 0
                 }
                 let before = try pages()
                 try cluster.switchOver(to: cluster.slave(1))
@@ -103,7 +127,9 @@ extension ClusterTier {
             try Cluster.run(slaves: 0, settings) { cluster in
                 let proxies = try (0..<2).map { _ in try LinkProxy(to: cluster.master.port, bytesPerSecond: 1_000_000) }
                 defer { for proxy in proxies { proxy.stop() } }
-                for (number, proxy) in proxies.enumerated() { try cluster.add("slave\(number + 1)", settings, through: proxy.port).launch() }
+                for (number, proxy) in proxies.enumerated() {
+                    try cluster.add("slave\(number + 1)", settings, through: proxy.port).launch()
+                }
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
                 let (large, small) = (try cluster.master.connect(), try Driver(cluster.master))
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, v BLOB)"] { try large.ok(sql) }

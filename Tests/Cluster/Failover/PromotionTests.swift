@@ -6,27 +6,40 @@ extension ClusterTier {
     /// Nodes whose master an operator chooses.
     @Suite struct PromotionTests {
         @Test(arguments: [1, 2])
-        func `where nodes don't choose by themselves the master is changed as well, and no client sees an error`(slaves: Int) throws {
+        func `where nodes don't choose by themselves the master is changed as well, and no client sees an error`(
+            slaves: Int
+        ) throws {
             try Cluster.run(slaves: slaves) { cluster in
                 try waitUntil("all vote") {
-                    try cluster.master.status("members").split(separator: " ").count { $0.hasSuffix("=voter") } == slaves + 1
+                    try cluster.master.status("members").split(separator: " ").count { $0.hasSuffix("=voter") }
+                        == slaves + 1
                 }
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.master.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()
-                let load = try cluster.nodes.enumerated().map { number, node in try Writer(node, from: (number + 1) * 100_000) }
+                let load = try cluster.nodes.enumerated().map { number, node in
+                    try Writer(node, from: (number + 1) * 100_000)
+                }
                 for next in [2, 1, 2] {
                     let reply = try cluster.waitForLeader().connect().ok(".switchover \(next)")
-                    #expect(reply.word("master") == "\(next)" && reply.word("took_ms").flatMap { Int($0) } ?? .max < 2000)
+                    #expect(
+                        reply.word("master") == "\(next)" && reply.word("took_ms").flatMap { Int($0) } ?? .max < 2000
+                    )
                     try waitUntil("node \(next) leads, and all follow") {
                         try cluster.waitForLeader() === cluster.nodes[next - 1]
-                            && cluster.nodes.allSatisfy { try $0.connect().ok(".role").word("master") == "127.0.0.1:\(cluster.nodes[next - 1].port)" }
-                            && cluster.nodes[next - 1].connect().rows(".nodes").count { $0.contains("|streaming") } == slaves
+                            && cluster.nodes.allSatisfy {
+                                try $0.connect().ok(".role").word("master")
+                                    == "127.0.0.1:\(cluster.nodes[next - 1].port)"
+                            }
+                            && cluster.nodes[next - 1].connect().rows(".nodes").count { $0.contains("|streaming") }
+                                == slaves
                     }
                 }
                 for writer in load { #expect(try writer.end() > 0) }
                 let master = try cluster.waitForLeader()
-                for node in cluster.nodes { try waitUntil("\(node.name) has all") { try node.status("applied") == master.status("applied") } }
+                for node in cluster.nodes {
+                    try waitUntil("\(node.name) has all") { try node.status("applied") == master.status("applied") }
+                }
                 let count = try master.connect().value("SELECT COUNT(*) FROM d.t")
                 #expect(count == "\(load.map(\.acknowledged).reduce(0, +))")
                 try cluster.requireSameEverywhere()
@@ -34,7 +47,8 @@ extension ClusterTier {
         }
 
         @Test func `a switchover whose request for a vote gets no answer still ends in its first round`() throws {
-            try Cluster.run(slaves: 0, ["failover": #"{"electionTimeoutMs": 5000, "clientWaitMs": 20000}"#]) { cluster in
+            try Cluster.run(slaves: 0, ["failover": #"{"electionTimeoutMs": 5000, "clientWaitMs": 20000}"#]) {
+                cluster in
                 let (master, proxy) = (cluster.master, try LinkProxy(to: cluster.master.port))
                 defer { proxy.stop() }
                 try master.stop()
@@ -43,12 +57,18 @@ extension ClusterTier {
                 let slave = try cluster.add("slave", ["failover": #"{"electionTimeoutMs": 5000}"#], through: proxy.port)
                 try slave.launch()
                 try waitUntil("it votes") { (try? master.status("members")) == "1=voter 2=voter" }
-                try waitUntil("it is current") { try master.connect().rows(".nodes").contains { $0.contains("|streaming") } }
+                try waitUntil("it is current") {
+                    try master.connect().rows(".nodes").contains { $0.contains("|streaming") }
+                }
                 let epoch = try #require(Int(master.status("epoch")))
 
                 proxy.hold(.forth)
-                let switchover = Background { [port = master.port] in try Client(port: port).run(".switchover 2").word("master") }
-                try waitUntil("the master has heard of the new epoch by itself") { master.logText.contains("no longer master") }
+                let switchover = Background { [port = master.port] in
+                    try Client(port: port).run(".switchover 2").word("master")
+                }
+                try waitUntil("the master has heard of the new epoch by itself") {
+                    master.logText.contains("no longer master")
+                }
                 proxy.cut()
                 #expect(try switchover.value() == "2" && slave.status("epoch") == "\(epoch + 1)")
             }
@@ -63,10 +83,17 @@ extension ClusterTier {
                 // A node that cannot store its new epoch does not ask for votes, but it has left its master.
                 let obstacle = cluster.slave(1).data + "/node.state.new"
                 #expect(mkdir(obstacle, 0o700) == 0)
-                #expect(try cluster.master.connect().refused("NOT-READY", ".switchover 2").contains("node 2 was not elected"))
+                #expect(
+                    try cluster.master.connect().refused("NOT-READY", ".switchover 2").contains(
+                        "node 2 was not elected"
+                    )
+                )
                 #expect(rmdir(obstacle) == 0)
                 try waitUntil("a node accepts a write in a later epoch") {
-                    cluster.nodes.contains { $0.standing?.epoch ?? 0 > 1 && (try? $0.connect().ok("INSERT IGNORE INTO d.t VALUES (1)")) != nil }
+                    cluster.nodes.contains {
+                        $0.standing?.epoch ?? 0 > 1
+                            && (try? $0.connect().ok("INSERT IGNORE INTO d.t VALUES (1)")) != nil
+                    }
                 }
             }
         }
@@ -84,7 +111,10 @@ extension ClusterTier {
                 old.kill()
                 #expect(try new.connect().refused("NO-QUORUM", ".promote").contains(".promote force"))
                 let reply = try new.connect().ok(".promote force")
-                #expect(reply.word("epoch") == "2" && reply.word("without") == "1" && reply.word("keeps") == "0-1-2", "\(reply)")
+                #expect(
+                    reply.word("epoch") == "2" && reply.word("without") == "1" && reply.word("keeps") == "0-1-2",
+                    "\(reply)"
+                )
                 try new.connect().ok("INSERT INTO d.t VALUES (1)")
                 try old.launch()
                 try old.waitUntilServing()
@@ -110,7 +140,11 @@ extension ClusterTier {
                 cluster.slave(2).kill()
                 try cluster.slave(2).launch()
                 try cluster.slave(2).waitUntilServing()
-                #expect(try cluster.slave(2).connect().refused("NOT-READY", ".promote").contains("has a longer log than this one"))
+                #expect(
+                    try cluster.slave(2).connect().refused("NOT-READY", ".promote").contains(
+                        "has a longer log than this one"
+                    )
+                )
                 #expect(try cluster.slave(1).connect().ok(".promote").word("epoch") == "2")
                 try cluster.slave(2).connect().ok("INSERT INTO d.t VALUES (2)")
                 try old.launch()
@@ -121,7 +155,9 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a master whose machine went down, and that others may have more from, does not go on unasked`() throws {
+        @Test func `a master whose machine went down, and that others may have more from, does not go on unasked`()
+            throws
+        {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#]) { cluster in
                 let old = cluster.master
                 try waitUntil("all vote") { try old.status("members") == "1=voter 2=voter 3=voter" }
@@ -133,10 +169,15 @@ extension ClusterTier {
                 old.settings["failover"] = #"{"mode": "manual"}"#
                 try old.launch()
                 try waitUntil("it goes on") { (try? old.connect().ok(".role").word("role")) == "master" }
-                #expect(Files.text(state)?.contains("ahead=yes\n") == false, "the machine runs on, so the disk has it by now")
+                #expect(
+                    Files.text(state)?.contains("ahead=yes\n") == false,
+                    "the machine runs on, so the disk has it by now"
+                )
                 old.kill()
                 // Its first line is a checksum, which files of earlier releases lack.
-                let changed = Processes.shell("sed -i -e 1d -e s/^boot=.*/boot=an-earlier-one/ \(state) && echo ahead=yes >> \(state)")
+                let changed = Processes.shell(
+                    "sed -i -e 1d -e s/^boot=.*/boot=an-earlier-one/ \(state) && echo ahead=yes >> \(state)"
+                )
                 try #require(changed.code == 0, "\(changed.output)")
                 try old.launch()
                 try waitUntil("it is up") { (try? old.connect().ok(".role").word("role")) == "slave" }

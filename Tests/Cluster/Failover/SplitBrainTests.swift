@@ -7,7 +7,9 @@ extension LongTier {
     @Suite struct SplitBrainTests {
         private func runSplit(_ body: (Cluster, _ forced: NodeProcess, _ others: [NodeProcess]) throws -> Void) throws {
             try Cluster.run(NodeProcess.web.merging(["failover": #"{"mode": "automatic"}"#]) { $1 }) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.master.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 // Every new master writes these rows again, which is not a client's write.
@@ -23,23 +25,32 @@ extension LongTier {
 
         private func write(_ value: Int, onMasterOf nodes: [NodeProcess]) throws {
             try waitUntil("a master takes \(value)") {
-                nodes.contains { $0.standing?.isMaster == true && $0.ask("INSERT IGNORE INTO d.t VALUES (\(value))") != nil }
+                nodes.contains {
+                    $0.standing?.isMaster == true && $0.ask("INSERT IGNORE INTO d.t VALUES (\(value))") != nil
+                }
             }
         }
 
         private func waitUntilReunited(_ cluster: Cluster, with values: [String]) throws {
             try waitUntil("all vote again, and have \(values)", within: 90) {
                 cluster.nodes.allSatisfy {
-                    $0.statusField("members") == "1=voter 2=voter 3=voter" && $0.ask("SELECT v FROM d.t ORDER BY v")?.rows.map { $0[0] } == values
+                    $0.statusField("members") == "1=voter 2=voter 3=voter"
+                        && $0.ask("SELECT v FROM d.t ORDER BY v")?.rows.map { $0[0] } == values
                 }
             }
         }
 
         private func waitUntilWell(_ cluster: Cluster) throws {
-            try waitUntil("all is well", within: 60) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+            try waitUntil("all is well", within: 60) {
+                cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+            }
         }
 
-        @Test func `if both sides have written the forced one wins, and health reports the loss until an operator acknowledges it`() throws {
+        @Test
+        func
+            `if both sides have written the forced one wins, and health reports the loss until an operator acknowledges it`()
+            throws
+        {
             try runSplit { cluster, forced, others in
                 for node in others { node.kill() }
                 try force(forced)
@@ -54,18 +65,28 @@ extension LongTier {
                     try node.stop()
                     try node.launch()
                     try node.waitUntilServing()
-                    #expect(try node.status("writes.cut_off").hasPrefix("after 0-1-") && node.metric("writes_cut_off") == 1)
+                    #expect(
+                        try node.status("writes.cut_off").hasPrefix("after 0-1-") && node.metric("writes_cut_off") == 1
+                    )
                 }
-                try waitUntil("every node reports it") { cluster.nodes.allSatisfy { $0.health?.contains("were cut off") == true } }
-                let ended = Processes.shell("\(Processes.quoted(NodeProcess.binary)) acknowledge \(forced.address) --yes 2>&1")
+                try waitUntil("every node reports it") {
+                    cluster.nodes.allSatisfy { $0.health?.contains("were cut off") == true }
+                }
+                let ended = Processes.shell(
+                    "\(Processes.quoted(NodeProcess.binary)) acknowledge \(forced.address) --yes 2>&1"
+                )
                 #expect(ended.code == 0, "\(ended.output)")
                 try waitUntilWell(cluster)
-                #expect(Files.text(others[0].data + "/audit.log")?.contains("the cut-off writes were acknowledged") == true)
+                #expect(
+                    Files.text(others[0].data + "/audit.log")?.contains("the cut-off writes were acknowledged") == true
+                )
                 #expect(try forced.connect().ok(".acknowledge").word("acknowledged") == "-")
             }
         }
 
-        @Test func `a forced master without a client's write gives way, even after its own writes and a restart`() throws {
+        @Test func `a forced master without a client's write gives way, even after its own writes and a restart`()
+            throws
+        {
             try runSplit { cluster, forced, others in
                 for node in others { node.kill() }
                 try force(forced)
@@ -91,12 +112,16 @@ extension LongTier {
                 forced.kill()
                 for node in others { try node.launch() }
                 for value in 1...20 { try write(value, onMasterOf: others) }
-                for node in others { try waitUntil("it has applied the writes") { node.ask("SELECT v FROM d.t")?.rows.count == 20 } }
+                for node in others {
+                    try waitUntil("it has applied the writes") { node.ask("SELECT v FROM d.t")?.rows.count == 20 }
+                }
                 try forced.launch()
                 try waitUntilReunited(cluster, with: ["100"])
                 // Their own history was the longer one, and its position would let reads pass without waiting.
                 for node in others {
-                    try waitUntil("\(node.name) has the master's position") { try node.status("applied") == forced.status("applied") }
+                    try waitUntil("\(node.name) has the master's position") {
+                        try node.status("applied") == forced.status("applied")
+                    }
                 }
                 let periods = others.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
                 try #require(!periods[0].began.isEmpty && periods[0].ended <= periods[1].began, "\(periods)")
@@ -117,7 +142,9 @@ extension LongTier {
         }
 
         @Test(arguments: [false, true])
-        func `a node with writes does not follow a forced master before a client has written there`(isForcedToo: Bool) throws {
+        func `a node with writes does not follow a forced master before a client has written there`(isForcedToo: Bool)
+            throws
+        {
             try runSplit { cluster, forced, others in
                 forced.kill()
                 try write(1, onMasterOf: others)
@@ -125,7 +152,9 @@ extension LongTier {
                 try forced.launch()
                 try force(forced)
                 try others[0].launch()
-                try waitUntil("the master says so") { forced.health?.contains("This master lacks writes of node 1") == true }
+                try waitUntil("the master says so") {
+                    forced.health?.contains("This master lacks writes of node 1") == true
+                }
                 #expect(try others[0].status("writes.cut_off") == "none")
                 if isForcedToo {
                     try force(others[0])
@@ -150,13 +179,18 @@ extension LongTier {
                 try forced.launch()
                 let console: String = "\(Processes.quoted(NodeProcess.binary)) console \(forced.data) -e"
                 try waitUntil("it is promoted") { Processes.shell("\(console) '.promote force'").code == 0 }
-                try waitUntil("it takes a write") { Processes.shell("\(console) 'INSERT IGNORE INTO d.t VALUES (100)'").code == 0 }
+                try waitUntil("it takes a write") {
+                    Processes.shell("\(console) 'INSERT IGNORE INTO d.t VALUES (100)'").code == 0
+                }
                 try write(1, onMasterOf: others)
                 try forced.stop()
                 forced.settings["listen"] = "\"127.0.0.1:\(port)\""
                 try forced.launch()
                 try waitUntilReunited(cluster, with: ["1"])
-                #expect(try forced.status("writes.cut_off").hasPrefix("after 0-1-") && others[0].status("writes.cut_off") == "none")
+                #expect(
+                    try forced.status("writes.cut_off").hasPrefix("after 0-1-")
+                        && others[0].status("writes.cut_off") == "none"
+                )
             }
         }
     }

@@ -5,7 +5,9 @@ import Testing
 extension ClusterTier {
     /// A master that is alive and can't do its work.
     @Suite struct UnhealthyMasterHandoverTests {
-        private static let settings = ["failover": #"{"mode": "automatic", "clientWaitMs": 20000, "databaseTimeoutMs": 2000}"#]
+        private static let settings = [
+            "failover": #"{"mode": "automatic", "clientWaitMs": 20000, "databaseTimeoutMs": 2000}"#
+        ]
 
         private func run(_ body: (Cluster) throws -> Void) throws {
             try Cluster.run(Self.settings) { cluster in
@@ -23,27 +25,39 @@ extension ClusterTier {
                 let client = try cluster.slave(1).connect()
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 try Processes.hold(try #require(old.databasePID))
-                try waitUntil("it says so", within: 20) { try old.status("health").contains("has not answered") || !Self.leads(old) }
+                try waitUntil("it says so", within: 20) {
+                    try old.status("health").contains("has not answered") || !Self.leads(old)
+                }
                 try waitUntil("another leads", within: 20) { try cluster.waitForLeader() !== old }
                 try client.ok("INSERT INTO d.t VALUES (2)")
                 #expect(old.logs("handing over to a node whose database works"), "\(old.logText)")
-                try waitUntil("the old master follows", within: 60) { try old.status("health").hasPrefix("All is well") }
+                try waitUntil("the old master follows", within: 60) {
+                    try old.status("health").hasPrefix("All is well")
+                }
                 try cluster.requireSameEverywhere()
                 #expect(try old.connect().rows("SELECT v FROM d.t ORDER BY v") == ["1", "2"])
             }
         }
 
-        private static func leads(_ node: NodeProcess) -> Bool { (try? node.connect().ok(".role").word("role")) == "master" }
+        private static func leads(_ node: NodeProcess) -> Bool {
+            (try? node.connect().ok(".role").word("role")) == "master"
+        }
 
         @Test func `a slave whose database hangs says so, and the master names it`() throws {
             try run { cluster in
                 let pid = try #require(cluster.slave(1).databasePID)
                 try Processes.hold(pid)
                 defer { kill(pid, SIGCONT) }
-                try waitUntil("it says so", within: 20) { try cluster.slave(1).status("health").contains("has not answered") }
-                try waitUntil("its master names it", within: 20) { try cluster.master.status("health").contains("database-silent") }
+                try waitUntil("it says so", within: 20) {
+                    try cluster.slave(1).status("health").contains("has not answered")
+                }
+                try waitUntil("its master names it", within: 20) {
+                    try cluster.master.status("health").contains("database-silent")
+                }
                 kill(pid, SIGCONT)
-                try waitUntil("it is well", within: 20) { try cluster.slave(1).status("health").hasPrefix("All is well") }
+                try waitUntil("it is well", within: 20) {
+                    try cluster.slave(1).status("health").hasPrefix("All is well")
+                }
             }
         }
 
@@ -68,7 +82,9 @@ extension ClusterTier {
                 try full.launch()
                 try full.waitUntilServing()
                 let number = try full.status("node")
-                try waitUntil("it is master") { try Self.leads(full) || cluster.waitForLeader().connect().run(".switchover \(number)").error == nil }
+                try waitUntil("it is master") {
+                    try Self.leads(full) || cluster.waitForLeader().connect().run(".switchover \(number)").error == nil
+                }
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 try disk.fill()
                 try waitUntil("another leads", within: 40) { try cluster.waitForLeader() !== full }

@@ -10,14 +10,19 @@ extension ClusterTier {
         private static let settings = ["failover": #"{"mode": "automatic", "clientWaitMs": 20000}"#]
 
         /// A master, a slave, a witness, all of which vote and are in sync; and a table.
-        private func run(_ settings: [String: String] = WitnessTests.settings, _ body: (Cluster, NodeProcess) throws -> Void) throws {
+        private func run(
+            _ settings: [String: String] = WitnessTests.settings,
+            _ body: (Cluster, NodeProcess) throws -> Void
+        ) throws {
             try Cluster.run(slaves: 1, settings) { cluster in
                 let witness = try cluster.addWitness(settings)
                 defer { witness.kill() }
                 do {
                     try witness.launch()
                     try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=witness" }
-                    try waitUntil("both are in sync") { try witness.status("in_sync") == "1,2" && cluster.master.status("in_sync") == "1,2" }
+                    try waitUntil("both are in sync") {
+                        try witness.status("in_sync") == "1,2" && cluster.master.status("in_sync") == "1,2"
+                    }
                     let client = try cluster.master.connect()
                     try client.ok("CREATE DATABASE d")
                     try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
@@ -34,10 +39,14 @@ extension ClusterTier {
         private func state(of witness: NodeProcess) -> String { (try? witness.status("link")) ?? "" }
 
         private func requireWhole(_ cluster: Cluster, _ witness: NodeProcess, rows: [String]) throws {
-            try waitUntil("both are in sync again") { try witness.status("in_sync") == "1,2" && cluster.waitForLeader().status("in_sync") == "1,2" }
+            try waitUntil("both are in sync again") {
+                try witness.status("in_sync") == "1,2" && cluster.waitForLeader().status("in_sync") == "1,2"
+            }
             for node in cluster.nodes { try node.waitUntilServing() }
             try cluster.requireSameEverywhere()
-            for node in cluster.nodes { #expect(try node.connect().rows("SELECT v FROM d.t ORDER BY v") == rows, "\(node.name)") }
+            for node in cluster.nodes {
+                #expect(try node.connect().rows("SELECT v FROM d.t ORDER BY v") == rows, "\(node.name)")
+            }
         }
 
         @Test func `a witness answers what needs no data, and sends clients to the master`() throws {
@@ -49,14 +58,22 @@ extension ClusterTier {
                 #expect(
                     try client.rows(".nodes").map { $0.split(separator: "|").prefix(2).joined(separator: " ") } == [
                         "1 master", "2 slave", "3 witness",
-                    ])
+                    ]
+                )
                 #expect(try client.rows(".nodes")[2].contains("|voting|"))
                 try waitUntil("the slave sees it") {
-                    try cluster.slave(1).connect().rows(".nodes").last?.contains("|witness|127.0.0.1:\(witness.port)|voting|") ?? false
+                    try cluster.slave(1).connect().rows(".nodes").last?.contains(
+                        "|witness|127.0.0.1:\(witness.port)|voting|"
+                    ) ?? false
                 }
                 for request in ["SELECT 1", "DROP TABLE d.t", ".wait 0-1-1", ".verify", ".promote"] {
                     let words = try client.refused("NOT-MASTER", request)
-                    #expect(words.contains("is a witness and holds no data; the master is at 127.0.0.1:\(cluster.master.port)"), "\(words)")
+                    #expect(
+                        words.contains(
+                            "is a witness and holds no data; the master is at 127.0.0.1:\(cluster.master.port)"
+                        ),
+                        "\(words)"
+                    )
                 }
                 #expect(try witness.status("database") == "none")
                 try waitUntil("all is well on the witness") { try witness.status("health").hasPrefix("All is well") }
@@ -64,8 +81,13 @@ extension ClusterTier {
                 let master = try cluster.master.connect()
                 try master.ok("INSERT INTO d.t VALUES (1)")
                 #expect(try cluster.master.status("failover").hasPrefix("automatic: 2 of 3"))
-                try waitUntil("all is well on the master") { try cluster.master.status("health").hasPrefix("All is well: 1 slave ") }
-                #expect(try master.ok(".verify d").rows.allSatisfy { $0[2] == "2" && $0[4] == "same" }, "the witness is not compared")
+                try waitUntil("all is well on the master") {
+                    try cluster.master.status("health").hasPrefix("All is well: 1 slave ")
+                }
+                #expect(
+                    try master.ok(".verify d").rows.allSatisfy { $0[2] == "2" && $0[4] == "same" },
+                    "the witness is not compared"
+                )
             }
         }
 
@@ -116,15 +138,21 @@ extension ClusterTier {
         }
 
         @Test func `a witness whose disk hangs is no spare, and doctor names it`() throws {
-            try run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "databaseTimeoutMs": 2000}"#]) { cluster, witness in
+            try run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "databaseTimeoutMs": 2000}"#]) {
+                cluster,
+                witness in
                 witness.kill()
                 // The probe's open waits for a reader.
                 try #require(mkfifo(witness.data + "/disk.probe", 0o600) == 0)
                 try witness.launch()
                 func report(_ command: String) -> String {
-                    Processes.shell("timeout 60 \(Processes.quoted(NodeProcess.binary)) \(command) \(cluster.master.data)").output
+                    Processes.shell(
+                        "timeout 60 \(Processes.quoted(NodeProcess.binary)) \(command) \(cluster.master.data)"
+                    ).output
                 }
-                try waitUntil("status names it") { report("status").contains(/one more failure(?s).*Node 3 has a disk that completes no write/) }
+                try waitUntil("status names it") {
+                    report("status").contains(/one more failure(?s).*Node 3 has a disk that completes no write/)
+                }
                 #expect(report("doctor").contains("The disk of node 3 could not be inspected"))
             }
         }
@@ -154,7 +182,9 @@ extension ClusterTier {
                 try new.waitUntilServing()
                 try new.connect().ok("INSERT INTO d.t VALUES (1)")
                 try witness.launch()
-                try waitUntil("it says so") { (try? witness.status("health"))?.contains("Stop the witness, run .remove 3 on the master") ?? false }
+                try waitUntil("it says so") {
+                    (try? witness.status("health"))?.contains("Stop the witness, run .remove 3 on the master") ?? false
+                }
                 #expect(try !witness.status("health").contains(".promote"))
 
                 witness.kill()
@@ -190,7 +220,11 @@ extension ClusterTier {
                 try slave.connect().ok("INSERT INTO d.t VALUES (21)")
                 #expect(try witness.connect().ok(".role").word("epoch") != epoch)
                 try master.launch()
-                try requireWhole(cluster, witness, rows: (1...21).map { "\($0)" }.sorted { Int($0) ?? 0 < Int($1) ?? 0 })
+                try requireWhole(
+                    cluster,
+                    witness,
+                    rows: (1...21).map { "\($0)" }.sorted { Int($0) ?? 0 < Int($1) ?? 0 }
+                )
             }
         }
 
@@ -217,7 +251,9 @@ extension ClusterTier {
                 try cluster.master.launch()
                 try cluster.master.waitUntilServing()
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (2)")
-                #expect(try witness.status("in_sync") == "1" && cluster.master.connect().ok(".role").word("epoch") == "1")
+                #expect(
+                    try witness.status("in_sync") == "1" && cluster.master.connect().ok(".role").word("epoch") == "1"
+                )
                 try cluster.slave(1).launch()
                 try requireWhole(cluster, witness, rows: ["1", "2"])
                 cluster.master.kill()
@@ -265,7 +301,9 @@ extension ClusterTier {
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 #expect(try cluster.master.status("failover").hasPrefix("manual: of two"))
                 kill(second.pid, SIGCONT)
-                try waitUntil("the second is let in now") { try cluster.master.status("members") == "1=voter 2=voter 4=witness" }
+                try waitUntil("the second is let in now") {
+                    try cluster.master.status("members") == "1=voter 2=voter 4=witness"
+                }
                 try waitUntil("and records") { try second.status("in_sync") == "1,2" }
                 #expect(try witness.status("link").hasPrefix("refused: node 3 was removed"))
                 cluster.master.kill()
@@ -282,9 +320,13 @@ extension ClusterTier {
                 try waitUntil("the rest goes on") { try cluster.master.status("in_sync") == "1" }
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 try slave.launch()
-                try waitUntil("it says what to do") { try cluster.master.status("health").contains(".remove the witness") }
+                try waitUntil("it says what to do") {
+                    try cluster.master.status("health").contains(".remove the witness")
+                }
                 try client.ok(".remove 3")
-                try waitUntil("the new one takes the old one's place") { try cluster.master.status("members") == "1=voter 4=voter" }
+                try waitUntil("the new one takes the old one's place") {
+                    try cluster.master.status("members") == "1=voter 4=voter"
+                }
                 try client.ok("INSERT INTO d.t VALUES (2)")
                 let new = try cluster.addWitness(Self.settings)
                 defer { new.kill() }
@@ -306,16 +348,25 @@ extension ClusterTier {
                 let slave = try cluster.add("slave", Self.settings)
                 try slave.launch()
                 try waitUntil("all vote") {
-                    try cluster.master.status("members").split(separator: " ").map { $0.drop { $0 != "=" } }.sorted() == [
-                        "=voter", "=voter", "=witness",
-                    ]
+                    try cluster.master.status("members").split(separator: " ").map { $0.drop { $0 != "=" } }.sorted()
+                        == [
+                            "=voter", "=voter", "=witness",
+                        ]
                 }
                 let other = Processes.shell(
-                    "\(NodeProcess.binary) --no-console --role slave --master 127.0.0.1:1 --listen 127.0.0.1:\(Ports.next()) --data \(witness.data)")
+                    """
+                    \(NodeProcess.binary) --no-console --role slave --master 127.0.0.1:1 --listen \
+                    127.0.0.1:\(Ports.next()) --data \(witness.data)
+                    """
+                )
                 #expect(other.code == 2 && other.output.contains("used by another running"), "\(other.output)")
                 witness.kill()
                 let again = Processes.shell(
-                    "\(NodeProcess.binary) --no-console --role slave --master 127.0.0.1:1 --listen 127.0.0.1:\(Ports.next()) --data \(witness.data)")
+                    """
+                    \(NodeProcess.binary) --no-console --role slave --master 127.0.0.1:1 --listen \
+                    127.0.0.1:\(Ports.next()) --data \(witness.data)
+                    """
+                )
                 #expect(again.code == 2 && again.output.contains("whose role is witness, not slave"), "\(again.output)")
             }
         }
@@ -335,7 +386,9 @@ private final class SteadyWriter: Sendable {
                 let client = try? Client(port: ports[number % ports.count], timeout: 20)
                 while let client, !isOver.load(ordering: .relaxed) {
                     number += 1
-                    guard let reply = try? client.run("INSERT INTO d.t VALUES (\(number))"), reply.error == nil else { break }
+                    guard let reply = try? client.run("INSERT INTO d.t VALUES (\(number))"), reply.error == nil else {
+                        break
+                    }
                     _ = rows.withLock { $0.insert("\(number)") }
                 }
                 number += 1

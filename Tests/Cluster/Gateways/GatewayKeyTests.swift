@@ -27,10 +27,18 @@ extension ClusterTier {
             func send(_ line: String) throws -> String {
                 let parts = try machines.succeed("cat gateway/gateway.key").split { $0 == ":" || $0.isWhitespace }
                 let key = Digests.sha256(Array(parts[2].utf8))
-                let identity = "ddbnode gateway \(parts[1]) \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))"
+                let identity =
+                    """
+                    ddbnode gateway \(parts[1]) \
+                    \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))
+                    """
                 let client =
-                    "openssl s_client -quiet -tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256 -psk \(Digests.hex(key)) -psk_identity '\(identity)'"
-                return machines.shell("echo '\(line)' | timeout 20 \(client) -connect 127.0.0.1:\(nodePort) 2>&1").output
+                    """
+                    openssl s_client -quiet -tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256 -psk \(Digests.hex(key)) \
+                    -psk_identity '\(identity)'
+                    """
+                return machines.shell("echo '\(line)' | timeout 20 \(client) -connect 127.0.0.1:\(nodePort) 2>&1")
+                    .output
             }
         }
 
@@ -38,15 +46,29 @@ extension ClusterTier {
             try Machines.run { machines in
                 var setup = Setup(machines: machines, nodePort: Ports.next(), port: Ports.next())
                 try machines.succeed(
-                    "umask 077; echo 'the password' > password; ddbnode init --listen 127.0.0.1:\(setup.nodePort) --config node.json --data node --no-start "
-                        + "--memory 512M --admin-password-file password --mysql-master-listen off --mysql-listen off --http-listen off")
+                    "umask 077; echo 'the password' > password; ddbnode init --listen "
+                        + "127.0.0.1:\(setup.nodePort) --config node.json --data node --no-start "
+                            + """
+                            --memory 512M --admin-password-file password --mysql-master-listen off --mysql-listen off \
+                            --http-listen off
+                            """
+                )
                 try setup.startNode()
-                try waitUntil("the node has its account", within: 120) { machines.shell("ddbnode status node/").code == 1 }
-                setup.token = try machines.succeed("ddbnode token create node/ --gateway | grep -o 'ddb2:[^ ]*' | tr -d '\\n'")
+                try waitUntil("the node has its account", within: 120) {
+                    machines.shell("ddbnode status node/").code == 1
+                }
+                setup.token = try machines.succeed(
+                    "ddbnode token create node/ --gateway | grep -o 'ddb2:[^ ]*' | tr -d '\\n'"
+                )
                 try machines.succeed(
-                    "ddbnode join \(setup.token) --gateway --config gateway.json --data gateway --no-start --mysql-listen 127.0.0.1:\(setup.port) "
-                        + "--mysql-socket off --http-listen off")
-                for file in ["node.json", "gateway.json"] { try machines.succeed(#"grep '"whenUnavailable": "disconnect"' "# + file) }
+                    """
+                    ddbnode join \(setup.token) --gateway --config gateway.json --data gateway --no-start \
+                    --mysql-listen 127.0.0.1:\(setup.port) --mysql-socket off --http-listen off
+                    """
+                )
+                for file in ["node.json", "gateway.json"] {
+                    try machines.succeed(#"grep '"whenUnavailable": "disconnect"' "# + file)
+                }
                 try setup.startGateway()
                 _ = try waitFor("it serves") { try? setup.connect() }
                 try body(setup)
@@ -57,7 +79,8 @@ extension ClusterTier {
             try run { setup in
                 let machines = setup.machines
                 for line in [
-                    ".link 1", ".peer 1", ".forwarded 2 6", ".status", ".shutdown", ".token create 60", ".auth admin the password", "SELECT 1",
+                    ".link 1", ".peer 1", ".forwarded 2 6", ".status", ".shutdown", ".token create 60",
+                    ".auth admin the password", "SELECT 1",
                 ] {
                     #expect(try setup.send(line).contains("permits only forwarding"), "\(line)")
                 }
@@ -65,34 +88,58 @@ extension ClusterTier {
                 try stranger.refused("AUTH", ".gateway-link 1")
                 #expect(machines.shell("grep -qF \"$(cat secret)\" secret && test -s secret").code == 0)
                 #expect(machines.shell("grep -rqF \"$(cat secret)\" gateway gateway.json gateway.log").code == 1)
-                machines.expect("ddbnode join \(setup.token) --listen 127.0.0.1:\(Ports.next())", exitsWith: 2, saying: "admits only gateways")
+                machines.expect(
+                    "ddbnode join \(setup.token) --listen 127.0.0.1:\(Ports.next())",
+                    exitsWith: 2,
+                    saying: "admits only gateways"
+                )
                 let nodeToken = "$(ddbnode token create node/ | grep -o 'ddb1:[^ ]*')"
                 machines.expect("ddbnode gateway key \(nodeToken)", exitsWith: 2, saying: "must not have")
-                machines.expect("DDBNODE_CLUSTER_SECRET_FILE=secret ddbnode --config gateway.json", exitsWith: 2, saying: "must not have")
+                machines.expect(
+                    "DDBNODE_CLUSTER_SECRET_FILE=secret ddbnode --config gateway.json",
+                    exitsWith: 2,
+                    saying: "must not have"
+                )
                 let admin = try setup.connect()
                 for command in [".token create 60", ".nodes", ".shutdown"] { try admin.refused(1227, command) }
                 try admin.refused(1227, "STOP SLAVE")
                 try admin.run("SET GLOBAL long_query_time = 3")
-                try waitUntil("the master has a record") { machines.shell("grep long_query_time node/audit.log").code == 0 }
+                try waitUntil("the master has a record") {
+                    machines.shell("grep long_query_time node/audit.log").code == 0
+                }
                 try machines.succeed("echo 0123456789abcdef0123 > secret; ddbnode console node/ -e .reload")
-                try waitUntil("a new secret shuts the key out") { machines.log("gateway").contains("no key that this cluster's secret yields") }
+                try waitUntil("a new secret shuts the key out") {
+                    machines.log("gateway").contains("no key that this cluster's secret yields")
+                }
             }
         }
 
         @Test func `the master checks each login, and a session outlives its restart`() throws {
             try run { setup in
                 let admin = try setup.connect()
-                for sql in ["CREATE USER anna IDENTIFIED BY 'p' REQUIRE SSL", "CREATE USER open", "CREATE USER ben IDENTIFIED BY 'q'"] {
+                for sql in [
+                    "CREATE USER anna IDENTIFIED BY 'p' REQUIRE SSL", "CREATE USER open",
+                    "CREATE USER ben IDENTIFIED BY 'q'",
+                ] {
                     try admin.run(sql)
                 }
                 for (user, password) in [("anna", "wrong"), ("anna", ""), ("nobody", "p"), ("root", "")] {
-                    #expect(#expect(throws: DriverError.self) { try setup.connect(user, password) }.map { [1045, 1698].contains($0.number) } == true)
+                    #expect(
+                        #expect(throws: DriverError.self) { try setup.connect(user, password) }.map {
+                            [1045, 1698].contains($0.number)
+                        } == true
+                    )
                 }
-                let (anna, open, changer) = (try setup.connect("anna", "p"), try setup.connect("open", ""), try setup.connect("open", ""))
+                let (anna, open, changer) = (
+                    try setup.connect("anna", "p"), try setup.connect("open", ""), try setup.connect("open", "")
+                )
                 try anna.refused(1142, "SELECT * FROM mysql.global_priv")
                 try changer.changeUser("ben", "q", nil)
                 #expect(throws: DriverError.self) { try changer.changeUser("admin", "wrong", nil) }
-                let client = "mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port) -uben -pq --default-auth=caching_sha2_password"
+                let client =
+                    """
+                    mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port) -uben -pq --default-auth=caching_sha2_password
+                    """
                 setup.machines.expect("\(client) -e 'SELECT CURRENT_USER()'", exitsWith: 0, saying: "ben@%")
                 let node = try #require(setup.machines.pids["node"])
                 try admin.run("DO GET_LOCK('kept', 0)")
@@ -108,7 +155,11 @@ extension ClusterTier {
                 try setup.machines.waitForEnd("node")
                 try setup.startNode()
                 _ = try waitFor("it serves again", within: 60) { try? setup.connect() }
-                #expect(try [anna, open, changer].flatMap { try $0.run("SELECT CURRENT_USER()") } == ["anna@%", "open@%", "ben@%"])
+                #expect(
+                    try [anna, open, changer].flatMap { try $0.run("SELECT CURRENT_USER()") } == [
+                        "anna@%", "open@%", "ben@%",
+                    ]
+                )
                 #expect(try outdated.refused(1927, "DO 1").contains("refuses this session's login"))
                 #expect(throws: DriverError.self) { try outdated.ping() }
             }
@@ -120,19 +171,31 @@ extension ClusterTier {
                 machines.kill("gateway")
                 try setup.startGateway(["DDBNODE_HTTP_LISTEN=127.0.0.1:\(http)", "DDBNODE_TLS_CLIENTS=require"])
                 let curl = "curl -sk --noproxy '*' -w '%{http_code}'"
-                try waitUntil("it is ready") { machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("200") }
+                try waitUntil("it is ready") {
+                    machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("200")
+                }
                 machines.expect("\(curl) http://127.0.0.1:\(http)/metrics", exitsWith: 0, saying: "403")
                 let client = "mariadb --no-defaults -N -h127.0.0.1 -P\(setup.port)"
-                machines.expect("\(client) --skip-ssl -uadmin '-pthe password' -e 'DO 1'", exitsWith: 1, saying: "ERROR")
-                let account = "INSTALL SONAME 'auth_ed25519'; CREATE USER eddy IDENTIFIED VIA ed25519 USING PASSWORD('e')"
+                machines.expect(
+                    "\(client) --skip-ssl -uadmin '-pthe password' -e 'DO 1'",
+                    exitsWith: 1,
+                    saying: "ERROR"
+                )
+                let account =
+                    "INSTALL SONAME 'auth_ed25519'; CREATE USER eddy IDENTIFIED VIA ed25519 USING PASSWORD('e')"
                 try machines.succeed("mariadb --no-defaults -S node/mariadb.sock -e \"\(account)\"")
                 machines.expect("\(client) --ssl -ueddy -pe -e 'SELECT CURRENT_USER()'", exitsWith: 0, saying: "eddy@%")
                 machines.expect("\(client) --ssl -ueddy -pwrong -e 'DO 1'", exitsWith: 1, saying: "1045")
                 let metrics = try machines.succeed("\(curl) https://127.0.0.1:\(http)/metrics")
-                #expect(metrics.contains("\nddbnode_gateway_ready 1\n") && metrics.contains("\nddbnode_gateway_nodes_reachable 1\n"))
+                #expect(
+                    metrics.contains("\nddbnode_gateway_ready 1\n")
+                        && metrics.contains("\nddbnode_gateway_nodes_reachable 1\n")
+                )
                 #expect(metrics.contains(/ddbnode_statements_forwarded_total\{.*\} [1-9]/))
                 machines.kill("node")
-                try waitUntil("it is not ready") { machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("503") }
+                try waitUntil("it is not ready") {
+                    machines.shell("\(curl) https://127.0.0.1:\(http)/readiness").output.hasSuffix("503")
+                }
                 machines.expect("\(curl) https://127.0.0.1:\(http)/liveness", exitsWith: 0, saying: "200")
             }
         }
@@ -145,15 +208,24 @@ extension ClusterTier {
                 machines.expect("ddbnode status node/", exitsWith: 1, saying: "\(id)")
                 try machines.succeed(
                     #"cp node.json old.json; mv secret former; umask 077; echo 0123456789abcdef0123 > secret; "#
-                        + #"sed -i "s,\"secretFile\",\"formerSecretFile\": \"$PWD/former\"\, &," node.json; ddbnode console node/ -e .reload"#)
+                        + #"sed -i "s,\"secretFile\",\"formerSecretFile\": \"$PWD/former\"\, &," node.json; ddbnode console node/ -e .reload"#
+                )
                 try waitUntil("the key is renewed") { try machines.succeed("cat gateway/gateway.key") != first }
                 try machines.succeed("cp old.json node.json; ddbnode console node/ -e .reload")
                 machines.kill("gateway")
                 try setup.startGateway()
                 let admin = try waitFor("it serves") { try? setup.connect() }
                 machines.expect("ddbnode status gateway/", exitsWith: 0, saying: "forwards to the master")
-                machines.expect("ddbnode console gateway/ -e 'SELECT 1'", exitsWith: 1, saying: "only for the clients of its MySQL port")
-                machines.expect("ddbnode gateway revoke node/ \(id.prefix(12))00000000", exitsWith: 1, saying: "nothing was revoked")
+                machines.expect(
+                    "ddbnode console gateway/ -e 'SELECT 1'",
+                    exitsWith: 1,
+                    saying: "only for the clients of its MySQL port"
+                )
+                machines.expect(
+                    "ddbnode gateway revoke node/ \(id.prefix(12))00000000",
+                    exitsWith: 1,
+                    saying: "nothing was revoked"
+                )
                 try machines.succeed("ddbnode gateway revoke node/ \(id.prefix(12))00000000 --force")
                 try machines.succeed("ddbnode gateway revoke node/ \(id.uppercased())")
                 try waitUntil("the gateway knows") { machines.log("gateway").contains("was revoked") }
@@ -168,7 +240,11 @@ extension ClusterTier {
                 machines.kill("gateway")
                 try machines.succeed("printf %s '\(first)' > gateway/gateway.key")
                 try setup.startGateway()
-                #expect(#expect(throws: DriverError.self) { try setup.connect() }?.text.contains("no key that this cluster's secret yields") == true)
+                #expect(
+                    #expect(throws: DriverError.self) { try setup.connect() }?.text.contains(
+                        "no key that this cluster's secret yields"
+                    ) == true
+                )
             }
         }
     }

@@ -9,7 +9,9 @@ extension ClusterTier {
         private func run(_ body: (Cluster, Machines, _ port: UInt16) throws -> Void) throws {
             let schema = ["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v BIGINT)"]
             try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic"}"#]) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 try Machines.run { try body(cluster, $0, Ports.next()) }
             }
         }
@@ -29,10 +31,15 @@ extension ClusterTier {
                     }
                     try writers.awaitProgress()
                     if leader.isRunning { leader.signal(SIGCONT) } else { try leader.launch() }
-                    try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                    try waitUntil("all is well", within: 90) {
+                        cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                    }
                 }
                 let acknowledged = try writers.finish()
-                #expect(try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v") == acknowledged.sorted().map { "\($0)" })
+                #expect(
+                    try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v")
+                        == acknowledged.sorted().map { "\($0)" }
+                )
             }
         }
 
@@ -45,15 +52,23 @@ extension ClusterTier {
                 for round in 0..<kills {
                     try writers.awaitProgress()
                     let leader = try cluster.waitForLeader()
-                    let victim = round % 3 == 0 ? try #require(cluster.nodes.filter { $0 !== leader }.randomElement()) : leader
+                    let victim =
+                        round % 3 == 0 ? try #require(cluster.nodes.filter { $0 !== leader }.randomElement()) : leader
                     victim.kill()
                     try writers.awaitProgress()
                     try victim.launch()
-                    try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
-                    if round % 5 == 0 { try machines.succeed("ddbnode restart 127.0.0.1:\(leader.port) --rolling --yes") }
+                    try waitUntil("all is well", within: 90) {
+                        cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                    }
+                    if round % 5 == 0 {
+                        try machines.succeed("ddbnode restart 127.0.0.1:\(leader.port) --rolling --yes")
+                    }
                 }
                 let acknowledged = try writers.finish()
-                #expect(try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v") == acknowledged.sorted().map { "\($0)" })
+                #expect(
+                    try Driver(socket: nil, port: port).run("SELECT v FROM d.t ORDER BY v")
+                        == acknowledged.sorted().map { "\($0)" }
+                )
                 print("\(kills) kills, \((kills + 4) / 5) rolling restarts, \(acknowledged.count) writes")
             }
         }
@@ -63,16 +78,31 @@ extension ClusterTier {
                 let seed = cluster.slave(1)
                 try machines.startGateway(port: port, through: seed)
                 try Driver(socket: nil, port: port).run("DO 1")
-                try machines.start("twin", [], ["--role", "gateway", "--master", "127.0.0.1:\(seed.port)", "--mysql-listen", "127.0.0.2:\(port)"])
-                #expect(try machines.waitForEnd("twin") == 2 && machines.log("twin").contains("used by another running ddbnode"))
+                try machines.start(
+                    "twin",
+                    [],
+                    ["--role", "gateway", "--master", "127.0.0.1:\(seed.port)", "--mysql-listen", "127.0.0.2:\(port)"]
+                )
+                #expect(
+                    try machines.waitForEnd("twin") == 2
+                        && machines.log("twin").contains("used by another running ddbnode")
+                )
                 machines.kill("gateway")
                 seed.kill()
                 try machines.startGateway(port: port, through: seed, waitMs: 1000)
                 let driver = try waitFor("it serves") { try? Driver(socket: nil, port: port) }
                 for node in cluster.nodes { node.kill() }
                 try waitUntil("it has noticed") { machines.log("gateway").contains("reaches no node") }
-                #expect(try driver.refused(1205, "INSERT INTO d.t (v) VALUES (1)").contains("127.0.0.1:\(seed.port) is unreachable"))
-                #expect(#expect(throws: DriverError.self) { try Driver(socket: nil, port: port) }?.text.contains("reaches no node") == true)
+                #expect(
+                    try driver.refused(1205, "INSERT INTO d.t (v) VALUES (1)").contains(
+                        "127.0.0.1:\(seed.port) is unreachable"
+                    )
+                )
+                #expect(
+                    #expect(throws: DriverError.self) { try Driver(socket: nil, port: port) }?.text.contains(
+                        "reaches no node"
+                    ) == true
+                )
             }
         }
 
@@ -80,7 +110,10 @@ extension ClusterTier {
             try run { cluster, machines, port in
                 try machines.startGateway(port: port, through: cluster.master)
                 let driver = try Driver(socket: nil, port: port, database: "d")
-                let errors = ["SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)", "COMMIT; SELEKT"]
+                let errors = [
+                    "SELEKT", "SELECT 'a", "INSERT INTO t (v) VALUES (2); INSERT INTO t (v) VALUES (3)",
+                    "COMMIT; SELEKT",
+                ]
                 for sql in errors {
                     let explanation = try driver.refused(1064, sql)
                     #expect(explanation.hasPrefix("You have an error in your SQL syntax"), "\(explanation)")
@@ -92,7 +125,9 @@ extension ClusterTier {
                 for sql in ["BEGIN", "INSERT INTO t (v) VALUES (1)"] { try driver.run(sql) }
                 for sql in errors { try driver.refused(1064, sql) }
                 // The server would accept this text, but the gate cannot read it.
-                let nested = String(repeating: "BEGIN ", count: 40) + "INSERT INTO t (v) VALUES (4); " + String(repeating: "END; ", count: 40)
+                let nested =
+                    String(repeating: "BEGIN ", count: 40) + "INSERT INTO t (v) VALUES (4); "
+                    + String(repeating: "END; ", count: 40)
                 #expect(try driver.refused(1064, "BEGIN NOT ATOMIC \(nested) END").hasPrefix("UNKNOWN-STATEMENT"))
                 cluster.master.kill()
                 try driver.run("COMMIT")
@@ -100,7 +135,9 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a session keeps its database in every character set, through a reset and a change of master`() throws {
+        @Test func `a session keeps its database in every character set, through a reset and a change of master`()
+            throws
+        {
             try run { cluster, machines, port in
                 try machines.startGateway(port: port, through: cluster.master)
                 // Each name is what the bytes of the one before it mean in latin1.
@@ -117,14 +154,21 @@ extension ClusterTier {
                     }
                 }
                 let query = "SELECT HEX(DATABASE()) FROM d.t RIGHT JOIN (SELECT 1) AS one ON FALSE"
-                for change in [{ try cluster.switchOver(to: cluster.slave(1)) }, { for session in sessions { try session.driver.reset() } }] {
+                for change in [
+                    { try cluster.switchOver(to: cluster.slave(1)) },
+                    { for session in sessions { try session.driver.reset() } },
+                ] {
                     try change()
-                    for (driver, expected) in sessions { #expect(try driver.run(query) + driver.run(query + " FOR UPDATE") == [expected, expected]) }
+                    for (driver, expected) in sessions {
+                        #expect(try driver.run(query) + driver.run(query + " FOR UPDATE") == [expected, expected])
+                    }
                 }
             }
         }
 
-        @Test func `a read that a switchover breaks off runs again, unless a view may have hidden a write in it`() throws {
+        @Test func `a read that a switchover breaks off runs again, unless a view may have hidden a write in it`()
+            throws
+        {
             try run { cluster, machines, port in
                 try machines.startGateway(port: port, through: cluster.master)
                 for sql in [
@@ -139,7 +183,9 @@ extension ClusterTier {
                     }
                 }
                 let (plain, writing) = try (read("slow"), read("slow_write"))
-                try waitUntil("the reads run") { try cluster.master.root("SHOW PROCESSLIST").ranges(of: "FROM slow").count == 4 }
+                try waitUntil("the reads run") {
+                    try cluster.master.root("SHOW PROCESSLIST").ranges(of: "FROM slow").count == 4
+                }
                 try cluster.switchOver(to: cluster.slave(1))
                 for read in plain { #expect(try read.value() == ["0"]) }
                 for read in writing {
@@ -171,13 +217,17 @@ extension ClusterTier {
             }
         }
 
-        @Test func `its sessions are listed and killed from any node, and finish their transactions when it stops`() throws {
+        @Test func `its sessions are listed and killed from any node, and finish their transactions when it stops`()
+            throws
+        {
             try run { cluster, machines, port in
                 try machines.startGateway(port: port, through: cluster.master)
                 nonisolated(unsafe) let victim = try Driver(socket: nil, port: port, database: "d")
                 let id = try victim.run("SELECT CONNECTION_ID()")[0]
                 #expect(id == "\(victim.threadID)")
-                let others = [try Driver(socket: nil, port: port), try Driver(cluster.master), try Driver(cluster.slave(1))]
+                let others = [
+                    try Driver(socket: nil, port: port), try Driver(cluster.master), try Driver(cluster.slave(1)),
+                ]
                 let state = "SELECT STATE FROM information_schema.PROCESSLIST WHERE ID = \(id)"
                 for other in others {
                     let sleep = Background { try? victim.run("SELECT SLEEP(60)") }
@@ -220,7 +270,8 @@ private final class Writers: Sendable {
             if kind == 2 { driver = try Driver(socket: nil, port: port, database: "d") }
             let insert = "INSERT INTO t (v) VALUES (\(value))"
             // The explicit IDs keep the transactions from competing with the other writers.
-            let statements = kind == 0 ? ["BEGIN", "INSERT INTO t VALUES (-1 - \(value), \(value))", "COMMIT"] : [insert]
+            let statements =
+                kind == 0 ? ["BEGIN", "INSERT INTO t VALUES (-1 - \(value), \(value))", "COMMIT"] : [insert]
             for sql in statements { try driver.run(sql) }
             acknowledged.withLock { $0[kind].append(value) }
         }

@@ -6,11 +6,15 @@ import Testing
 extension ClusterTier {
     /// A driver gets an error only if something is lost or unknown, and an outage looks like one.
     @Suite struct NeedlessErrorTests {
-        private static let schema = ["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)", "CREATE TABLE u (i INT PRIMARY KEY)"]
+        private static let schema = [
+            "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)", "CREATE TABLE u (i INT PRIMARY KEY)",
+        ]
 
         /// The numbers are CR_SERVER_GONE_ERROR and CR_SERVER_LOST.
         private func expectLostConnection(_ driver: Driver, at location: SourceLocation = #_sourceLocation) {
-            do { try driver.run("DO 1") } catch { return #expect([2006, 2013].contains(error.number), "\(error)", sourceLocation: location) }
+            do { try driver.run("DO 1") } catch {
+                return #expect([2006, 2013].contains(error.number), "\(error)", sourceLocation: location)
+            }
             Issue.record("the statement has succeeded", sourceLocation: location)
         }
 
@@ -29,10 +33,14 @@ extension ClusterTier {
                     nonisolated(unsafe) let driver = session.driver
                     return Background { [request = session.request] in try driver.run(request) }
                 }
-                for (session, reply) in zip(sessions, replies) { #expect(try reply.value(within: 60) == session.reply, "\(session.request)") }
+                for (session, reply) in zip(sessions, replies) {
+                    #expect(try reply.value(within: 60) == session.reply, "\(session.request)")
+                }
                 cluster.master.kill()
                 // Autocommit is still off.
-                for session in sessions[1...2] { for sql in ["INSERT INTO u VALUES (4)", "ROLLBACK"] { try session.driver.run(sql) } }
+                for session in sessions[1...2] {
+                    for sql in ["INSERT INTO u VALUES (4)", "ROLLBACK"] { try session.driver.run(sql) }
+                }
                 #expect(try sessions[0].driver.run("SELECT i FROM u") == ["2"])
             }
         }
@@ -42,8 +50,9 @@ extension ClusterTier {
                 nonisolated(unsafe) let drivers = try (0..<12).map { _ in try connect() }
                 let isOver = Atomic(false), count = Atomic(0)
                 let requests = [
-                    ["SELECT COUNT(*) FROM u"], ["SELECT i FROM u WHERE i > 1"], ["INSERT INTO t VALUES ()"], ["SET time_zone = '+01:00'"],
-                    ["SET autocommit = 0", "SELECT 1", "ROLLBACK"], ["START TRANSACTION", "DELETE FROM u", "COMMIT"],
+                    ["SELECT COUNT(*) FROM u"], ["SELECT i FROM u WHERE i > 1"], ["INSERT INTO t VALUES ()"],
+                    ["SET time_zone = '+01:00'"], ["SET autocommit = 0", "SELECT 1", "ROLLBACK"],
+                    ["START TRANSACTION", "DELETE FROM u", "COMMIT"],
                 ]
                 let clients = (0..<12).map { index in
                     Background {
@@ -60,7 +69,9 @@ extension ClusterTier {
                     let master = try cluster.waitForLeader()
                     try #require(Processes.shell("kill -9 $(cat \(master.data)/mariadb/mariadb.pid)").code == 0)
                     try waitUntil("it follows") { try master.status("role") == "slave" }
-                    try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                    try waitUntil("all is well") {
+                        cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                    }
                 }
                 isOver.store(true, ordering: .relaxed)
                 for client in clients { #expect(throws: Never.self) { try client.value(within: 60) } }
@@ -98,21 +109,35 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a chain of transactions moves with a switchover, unless it may have inherited characteristics`() throws {
+        @Test func `a chain of transactions moves with a switchover, unless it may have inherited characteristics`()
+            throws
+        {
             try Cluster.runWithGateway(Self.schema) { cluster, connect in
                 let links = ["COMMIT;BEGIN", "DO 1; COMMIT; START TRANSACTION;", "COMMIT AND CHAIN", "BEGIN"]
                 func begin(_ number: Int, _ statements: [String]) throws -> Driver {
-                    let driver = try Driver(socket: nil, port: connect.port, database: "d", flags: Driver.multiStatements)
+                    let driver = try Driver(
+                        socket: nil,
+                        port: connect.port,
+                        database: "d",
+                        flags: Driver.multiStatements
+                    )
                     for sql in statements + ["INSERT INTO u VALUES (\(number + 10))"] { try driver.run(sql) }
                     return driver
                 }
-                let drivers = try links.enumerated().map { try begin($0, ["BEGIN", "INSERT INTO u VALUES (\($0))", $1]) }
+                let drivers = try links.enumerated().map {
+                    try begin($0, ["BEGIN", "INSERT INTO u VALUES (\($0))", $1])
+                }
                 try cluster.switchOver(to: cluster.slave(1))
                 for (number, driver) in drivers.enumerated() { try driver.run(number < 2 ? "COMMIT" : "ROLLBACK") }
                 #expect(try connect().run("SELECT i FROM u") == ["0", "1", "2", "3", "10", "11"])
 
-                let serializable = try begin(10, ["SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "BEGIN", "COMMIT AND CHAIN"])
-                try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                let serializable = try begin(
+                    10,
+                    ["SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "BEGIN", "COMMIT AND CHAIN"]
+                )
+                try waitUntil("all is well") {
+                    cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                }
                 cluster.slave(1).kill()
                 try serializable.refused(1213, "DO 1")
             }
@@ -120,11 +145,15 @@ extension ClusterTier {
 
         @Test func `only the routines that a session has reached decide whether its variables move`() throws {
             let routines = [
-                "CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 5", "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW SET @known = f()",
-                "CREATE PROCEDURE inner_one() CREATE TEMPORARY TABLE scratch (i INT)", "CREATE PROCEDURE outer_one() CALL inner_one()",
+                "CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 5",
+                "CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW SET @known = f()",
+                "CREATE PROCEDURE inner_one() CREATE TEMPORARY TABLE scratch (i INT)",
+                "CREATE PROCEDURE outer_one() CALL inner_one()",
             ]
             try Cluster.runWithGateway(Self.schema + routines) { cluster, connect in
-                let (plain, holder) = try (connect("INSERT INTO t VALUES ()"), connect("INSERT INTO t VALUES ()", "CALL outer_one()"))
+                let (plain, holder) = try (
+                    connect("INSERT INTO t VALUES ()"), connect("INSERT INTO t VALUES ()", "CALL outer_one()")
+                )
                 try cluster.switchOver(to: cluster.slave(1))
                 #expect(try plain.run("SELECT @known") == ["5"])
                 try holder.refused(1927, "SELECT * FROM scratch")
@@ -141,7 +170,9 @@ extension ClusterTier {
                     let notices = machines.log("gateway").ranges(of: "has no master").count
                     try cluster.master.hold()
                     let request = Background { try driver.run("CREATE DATABASE d") }
-                    try waitUntil("the gateway has noticed") { machines.log("gateway").ranges(of: "has no master").count > notices }
+                    try waitUntil("the gateway has noticed") {
+                        machines.log("gateway").ranges(of: "has no master").count > notices
+                    }
                     cluster.master.signal(SIGCONT)
                     _ = try request.value(within: 60)
                     #expect(try driver.run("SELECT RELEASE_LOCK('l')") == ["1"])
@@ -149,18 +180,31 @@ extension ClusterTier {
             }
         }
 
-        @Test func `without a master a driver loses its connection if it should, and a ping finds a session that cannot go on`() throws {
+        @Test
+        func
+            `without a master a driver loses its connection if it should, and a ping finds a session that cannot go on`()
+            throws
+        {
             try Cluster.run(slaves: 0) { cluster in
                 try Machines.run { machines in
                     let (port, errorPort) = (Ports.next(), Ports.next())
-                    try machines.startGateway(port: port, through: cluster.master, waitMs: 3000, ["DDBNODE_FAILOVER_WHEN_UNAVAILABLE=disconnect"])
+                    try machines.startGateway(
+                        port: port,
+                        through: cluster.master,
+                        waitMs: 3000,
+                        ["DDBNODE_FAILOVER_WHEN_UNAVAILABLE=disconnect"]
+                    )
                     try machines.startGateway("released", port: errorPort, through: cluster.master, waitMs: 3000)
                     var drivers: [Driver] = []
-                    for port in [port, port, errorPort, errorPort] { drivers.append(try Driver(socket: nil, port: port)) }
+                    for port in [port, port, errorPort, errorPort] {
+                        drivers.append(try Driver(socket: nil, port: port))
+                    }
                     try drivers[0].run("BEGIN")
                     try drivers[1].refused(1064, "SELEKT")
                     cluster.master.kill()
-                    for name in ["gateway", "released"] { try waitUntil("it has noticed") { machines.log(name).contains("is unreachable") } }
+                    for name in ["gateway", "released"] {
+                        try waitUntil("it has noticed") { machines.log(name).contains("is unreachable") }
+                    }
                     for driver in [drivers[0], drivers[1]] { expectLostConnection(driver) }
                     #expect(#expect(throws: DriverError.self) { try Driver(socket: nil, port: port) }?.number == 2013)
                     #expect(machines.log("gateway").contains("no master could serve it"))

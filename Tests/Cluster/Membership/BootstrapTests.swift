@@ -4,7 +4,9 @@ import Testing
 extension LongTier {
     /// How a cluster begins: its master first, under its own id.
     @Suite struct BootstrapTests {
-        @Test(arguments: 1...5) func `whoever dials a master that is just being born never gets the master's id`(round: Int) throws {
+        @Test(arguments: 1...5) func `whoever dials a master that is just being born never gets the master's id`(
+            round: Int
+        ) throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let master = try cluster.add("master")
@@ -28,11 +30,25 @@ extension LongTier {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let (port, name) = (Ports.next(), "first")
-            let slave = try NodeProcess(name: name, port: port, in: cluster.root, role: "slave", master: Ports.next(), settings: [:])
+            let slave = try NodeProcess(
+                name: name,
+                port: port,
+                in: cluster.root,
+                role: "slave",
+                master: Ports.next(),
+                settings: [:]
+            )
             try slave.launch()
             try waitUntil("it looks for a master") { try (try? slave.connect())?.ok(".role").word("role") == "slave" }
             try slave.stop()
-            let master = try NodeProcess(name: "again", port: port, in: cluster.root, role: "master", master: nil, settings: [:])
+            let master = try NodeProcess(
+                name: "again",
+                port: port,
+                in: cluster.root,
+                role: "master",
+                master: nil,
+                settings: [:]
+            )
             try #require(Processes.shell("rm -rf \(master.data) && mv \(slave.data) \(master.data)").code == 0)
             try master.launch()
             defer { master.kill() }
@@ -53,7 +69,9 @@ extension LongTier {
         }
 
         /// As an earlier release could leave it: the slaves came before the master stood in its own list.
-        @Test func `a master that is missing in its list does not run by it, and the way out leads to a whole cluster`() throws {
+        @Test func `a master that is missing in its list does not run by it, and the way out leads to a whole cluster`()
+            throws
+        {
             try Cluster.run { cluster in
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.master.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
@@ -64,7 +82,9 @@ extension LongTier {
                 let lines = try #require(Files.text(list)).split(separator: "\n").filter {
                     !$0.contains(" 1 127.0.0.1") && !$0.hasPrefix("checked ")
                 }
-                let wrong = lines.map { $0.replacing(" 2 127.0.0.1", with: " 1 127.0.0.1").replacing(" 3 127.0.0.1", with: " 2 127.0.0.1") }
+                let wrong = lines.map {
+                    $0.replacing(" 2 127.0.0.1", with: " 1 127.0.0.1").replacing(" 3 127.0.0.1", with: " 2 127.0.0.1")
+                }
                 try Processes.write(wrong.joined(separator: "\n") + "\n", to: list)
 
                 try cluster.master.launch()
@@ -84,7 +104,9 @@ extension LongTier {
             }
         }
 
-        @Test func `a master whose folder is lost founds no second cluster, and where it does nothing crosses over`() throws {
+        @Test func `a master whose folder is lost founds no second cluster, and where it does nothing crosses over`()
+            throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 let (master, slave) = (cluster.master, cluster.slave(1))
                 try master.connect().ok("CREATE DATABASE d")
@@ -106,16 +128,26 @@ extension LongTier {
                 try launchEmpty()
                 try master.waitUntilServing()
                 let client = try master.connect()
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE DATABASE other"] { try client.ok(sql) }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE DATABASE other"] {
+                    try client.ok(sql)
+                }
                 try slave.launch()
                 try slave.waitUntilServing()
-                try waitUntil("it says why") { try slave.status("link").contains("another data directory claims to be node 1") }
+                try waitUntil("it says why") {
+                    try slave.status("link").contains("another data directory claims to be node 1")
+                }
                 #expect(try slave.status("link").hasPrefix("refused"))
                 let words = try slave.connect().refused("MASTER-UNREACHABLE", "INSERT INTO d.t VALUES (1)")
                 #expect(words.contains("the master of another cluster"), "\(words)")
-                #expect(try slave.connect().value("SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'other'") == "0")
+                #expect(
+                    try slave.connect().value(
+                        "SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'other'"
+                    ) == "0"
+                )
                 #expect(try client.value("SELECT COUNT(*) FROM d.t") == "0")
-                try waitUntil("the other one says so, too") { try master.status("health").hasPrefix("There are two clusters") }
+                try waitUntil("the other one says so, too") {
+                    try master.status("health").hasPrefix("There are two clusters")
+                }
             }
         }
     }

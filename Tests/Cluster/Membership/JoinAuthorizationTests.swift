@@ -11,12 +11,15 @@ extension ClusterTier {
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.requireSameEverywhere()
                 for (name, identity, words) in [
-                    ("wrong", #"{"name": "shop", "secret": "fedcba9876543210"}"#, "secret"), ("missing", #"{"name": "shop"}"#, "secret"),
+                    ("wrong", #"{"name": "shop", "secret": "fedcba9876543210"}"#, "secret"),
+                    ("missing", #"{"name": "shop"}"#, "secret"),
                     ("other", #"{"name": "stock", "secret": "0123456789abcdef"}"#, "cluster"),
                 ] {
                     let stranger = try cluster.add(name, ["cluster": identity])
                     try stranger.launch()
-                    try waitUntil("\(name) is refused") { (try? stranger.status("link"))?.hasPrefix("refused") ?? false }
+                    try waitUntil("\(name) is refused") {
+                        (try? stranger.status("link"))?.hasPrefix("refused") ?? false
+                    }
                     #expect(try stranger.status("link").contains(words), "\(name)")
                     #expect(try stranger.status("health").contains("was refused by its master"), "\(name)")
                     try stranger.connect().refused("NOT-READY", "SELECT 1")
@@ -31,7 +34,10 @@ extension ClusterTier {
             try Cluster.runBehindProxy(secret) { cluster, proxy in
                 let slave = cluster.slave(1)
                 let client = try cluster.master.connect()
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.marked (v VARCHAR(99))", "INSERT INTO d.marked VALUES ('a marked row')"] {
+                for sql in [
+                    "CREATE DATABASE d", "CREATE TABLE d.marked (v VARCHAR(99))",
+                    "INSERT INTO d.marked VALUES ('a marked row')",
+                ] {
                     try client.ok(sql)
                 }
                 try cluster.waitForSlaves()
@@ -51,7 +57,11 @@ extension ClusterTier {
 
         @Test func `listening beyond this machine needs a secret`() throws {
             let ended = Processes.shell(
-                "cd /tmp && timeout 20 \(NodeProcess.binary) --role master --no-console --listen 10.255.255.1:1 --data /tmp/ddbnode-never")
+                """
+                cd /tmp && timeout 20 \(NodeProcess.binary) --role master --no-console --listen 10.255.255.1:1 --data \
+                /tmp/ddbnode-never
+                """
+            )
             #expect(ended.code == 2)
             #expect(ended.output.contains("secret"), "\(ended.output)")
         }

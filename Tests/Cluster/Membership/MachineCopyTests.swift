@@ -20,11 +20,19 @@ extension ClusterTier {
         }
 
         /// The master's snapshot has an empty table, and it has sent the rows 1 to 5 since.
-        private func runWithSnapshot(slaves: Int = 1, _ settings: [String: String] = [:], _ body: (Cluster) throws -> Void) throws {
+        private func runWithSnapshot(
+            slaves: Int = 1,
+            _ settings: [String: String] = [:],
+            _ body: (Cluster) throws -> Void
+        ) throws {
             try Cluster.run(slaves: slaves, settings) { cluster in
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] { try cluster.master.connect().ok(sql) }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] {
+                    try cluster.master.connect().ok(sql)
+                }
                 if settings["backup"] != nil {
-                    try waitUntil("the archive has a base backup") { try cluster.master.status("backup.first_restorable") != "-" }
+                    try waitUntil("the archive has a base backup") {
+                        try cluster.master.status("backup.first_restorable") != "-"
+                    }
                 }
                 try restart(cluster.master, after: "cp -a data snapshot")
                 try insert(1...5, on: cluster.master)
@@ -39,10 +47,16 @@ extension ClusterTier {
             try runWithSnapshot { cluster in
                 let (master, slave) = (cluster.master, cluster.slave(1))
                 try restart(master, after: Self.revert)
-                #expect(try master.connect().run("INSERT INTO d.t VALUES (100)").error?.message.contains("ddbnode rebuild 2") == true)
+                #expect(
+                    try master.connect().run("INSERT INTO d.t VALUES (100)").error?.message.contains(
+                        "ddbnode rebuild 2"
+                    ) == true
+                )
                 try waitUntil("the slave says why") { slave.health?.contains("snapshot") == true }
                 try waitUntil("the rebuild begins") { try slave.connect().run(".rebuild").error == nil }
-                try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                try waitUntil("all is well") {
+                    cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                }
                 try insert(100...107, on: master)
                 try waitUntil("the slave has the master's rows") { rows(slave) == (100...107).map { "\($0)" } }
             }
@@ -57,15 +71,21 @@ extension ClusterTier {
                 try restart(master)
                 try slave.launch()
                 for node in [master, slave] {
-                    try waitUntil("both report it") { cluster.nodes.allSatisfy { $0.health?.contains("has lost transactions") == true } }
+                    try waitUntil("both report it") {
+                        cluster.nodes.allSatisfy { $0.health?.contains("has lost transactions") == true }
+                    }
                     try restart(node)
                 }
-                try waitUntil("the slave asks again") { try slave.status("link").contains("lost") || slave.health?.contains("has lost") == true }
+                try waitUntil("the slave asks again") {
+                    try slave.status("link").contains("lost") || slave.health?.contains("has lost") == true
+                }
                 #expect(rows(slave) == ["1", "2", "3", "4", "5"])
             }
         }
 
-        @Test(arguments: [101, 108]) func `a reverted master that returns to a promoted slave is rebuilt`(lastRow: Int) throws {
+        @Test(arguments: [101, 108]) func `a reverted master that returns to a promoted slave is rebuilt`(lastRow: Int)
+            throws
+        {
             try runWithSnapshot { cluster in
                 let (master, slave) = (cluster.master, cluster.slave(1))
                 try slave.stop()
@@ -82,7 +102,8 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [false, true]) func `a slave that has joined after the snapshot is not mixed with the reverted master`(meets: Bool) throws {
+        @Test(arguments: [false, true])
+        func `a slave that has joined after the snapshot is not mixed with the reverted master`(meets: Bool) throws {
             try runWithSnapshot(slaves: 0) { cluster in
                 let (master, slave) = (cluster.master, try cluster.add("late"))
                 try slave.launch()
@@ -95,13 +116,16 @@ extension ClusterTier {
                 if meets { try restart(master) } else { try master.stop() }
                 try slave.launch()
                 if meets {
-                    try waitUntil("both report it") { cluster.nodes.allSatisfy { $0.health?.contains("promote --force --site-lost") == true } }
+                    try waitUntil("both report it") {
+                        cluster.nodes.allSatisfy { $0.health?.contains("promote --force --site-lost") == true }
+                    }
                     try master.stop()
                 }
                 try waitUntil("it is promoted") { (try? slave.connect().ok(".promote site-lost")) != nil }
                 try master.launch()
                 try waitUntil("both have the slave's rows", within: 90) {
-                    cluster.nodes.allSatisfy { rows($0) == (1...6).map { "\($0)" } } && (try? master.status("role")) == "slave"
+                    cluster.nodes.allSatisfy { rows($0) == (1...6).map { "\($0)" } }
+                        && (try? master.status("role")) == "slave"
                 }
             }
         }
@@ -120,7 +144,9 @@ extension ClusterTier {
                 try slave.launch()
                 try waitUntil("it is promoted") { (try? slave.connect().ok(".promote site-lost")) != nil }
                 for node in [master, other] { try node.launch() }
-                try waitUntil("the master follows", within: 90) { rows(master)?.count == 5 && (try? master.status("role")) == "slave" }
+                try waitUntil("the master follows", within: 90) {
+                    rows(master)?.count == 5 && (try? master.status("role")) == "slave"
+                }
                 try waitUntil("the other node reports a problem") { other.health?.hasPrefix("All is well") == false }
                 try insert(6...6, on: slave)
                 try waitUntil("it stays that way") { rows(master)?.count == 6 }
@@ -134,9 +160,14 @@ extension ClusterTier {
                 try broken.stop()
                 try insert(6...9, on: cluster.master)
                 try waitUntil("the other slave has the rows") { rows(healthy)?.count == 9 }
-                try restart(healthy, after: "rm -r \(broken.data)/mariadb \(broken.data)/journal && cp -a data/mariadb \(broken.data)")
+                try restart(
+                    healthy,
+                    after: "rm -r \(broken.data)/mariadb \(broken.data)/journal && cp -a data/mariadb \(broken.data)"
+                )
                 try broken.launch()
-                try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                try waitUntil("all is well") {
+                    cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                }
                 #expect(rows(broken)?.count == 9)
             }
         }
@@ -145,29 +176,43 @@ extension ClusterTier {
             let store = try Cluster()
             defer { store.remove() }
             let repository = store.root + "/repository"
-            try runWithSnapshot(slaves: 0, ["backup": #"{"repository": "\#(repository)", "verifySchedule": "off"}"#]) { cluster in
+            try runWithSnapshot(slaves: 0, ["backup": #"{"repository": "\#(repository)", "verifySchedule": "off"}"#]) {
+                cluster in
                 let history = try cluster.master.status("backup.history")
                 let end = try cluster.master.status("committed")
                 try waitUntil("the rows are archived") { try cluster.master.status("backup.archived") == end }
                 // The store is away until the master has passed the archive's end.
                 try restart(cluster.master, after: Self.revert + " && mv \(repository) away && touch \(repository)")
                 try insert(100...120, on: cluster.master)
-                try #require(Processes.shell("rm \(repository) && mv \(cluster.master.home)/away \(repository)").code == 0)
-                try waitUntil("a new history begins", within: 90) { try !["-", "", history].contains(cluster.master.status("backup.history")) }
+                try #require(
+                    Processes.shell("rm \(repository) && mv \(cluster.master.home)/away \(repository)").code == 0
+                )
+                try waitUntil("a new history begins", within: 90) {
+                    try !["-", "", history].contains(cluster.master.status("backup.history"))
+                }
             }
         }
 
         @Test(arguments: [0, 1]) func `a clone stays out, and the original keeps its place`(number: Int) throws {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#]) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 let original = cluster.nodes[number]
                 let clone = try NodeProcess(
-                    name: "clone", port: Ports.next(), in: cluster.root, role: original.role, master: original.master?.port,
-                    settings: original.settings)
+                    name: "clone",
+                    port: Ports.next(),
+                    in: cluster.root,
+                    role: original.role,
+                    master: original.master?.port,
+                    settings: original.settings
+                )
                 defer { clone.kill() }
                 Processes.shell("cp -a \(original.data) \(clone.data)")
                 try clone.launch()
-                try waitUntil("both name it") { [clone, original].allSatisfy { $0.health?.contains("copy of th") == true } }
+                try waitUntil("both name it") {
+                    [clone, original].allSatisfy { $0.health?.contains("copy of th") == true }
+                }
                 #expect(try clone.connect().run("SELECT 1").error?.code == "REMOVED")
                 // The copy does not replace a member that has failed.
                 original.kill()
@@ -178,9 +223,13 @@ extension ClusterTier {
                 try waitUntil("it still stays out") { clone.health?.contains("copy of the data directory") == true }
                 #expect(try !leader.connect().rows(".nodes").contains { $0.contains(":\(clone.port)|") })
                 try original.launch()
-                try waitUntil("the original names it again") { original.health?.contains("A copy of this node's") == true }
+                try waitUntil("the original names it again") {
+                    original.health?.contains("A copy of this node's") == true
+                }
                 clone.kill()
-                try waitUntil("all is well") { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+                try waitUntil("all is well") {
+                    cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+                }
             }
         }
 
@@ -188,15 +237,25 @@ extension ClusterTier {
             try Cluster.run(slaves: 1) { cluster in
                 let former = cluster.slave(1)
                 let moved = try NodeProcess(
-                    name: "moved", port: Ports.next(), in: cluster.root, role: "slave", master: cluster.master.port, settings: former.settings)
+                    name: "moved",
+                    port: Ports.next(),
+                    in: cluster.root,
+                    role: "slave",
+                    master: cluster.master.port,
+                    settings: former.settings
+                )
                 defer { moved.kill() }
                 try former.stop()
                 try #require(Processes.shell("cp -a \(former.data) \(moved.data)").code == 0)
                 try moved.launch()
                 try waitUntil("the move works") { moved.health?.hasPrefix("All is well") == true }
                 try former.launch()
-                try waitUntil("the former machine stays out") { former.health?.contains("copy of the data directory") == true }
-                #expect(try cluster.master.connect().rows(".nodes").contains { $0.contains(":\(moved.port)|streaming") })
+                try waitUntil("the former machine stays out") {
+                    former.health?.contains("copy of the data directory") == true
+                }
+                #expect(
+                    try cluster.master.connect().rows(".nodes").contains { $0.contains(":\(moved.port)|streaming") }
+                )
             }
         }
     }

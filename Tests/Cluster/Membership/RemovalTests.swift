@@ -7,7 +7,9 @@ extension ClusterTier {
     @Suite struct RemovalTests {
         /// With a secret nobody is believed who can't prove to be of the cluster.
         @Test(arguments: [[:], ["cluster": #"{"name": "c", "secret": "0123456789abcdef"}"#]])
-        func `a removed node serves nothing and passes nothing on, and says how it joins again`(settings: [String: String]) throws {
+        func `a removed node serves nothing and passes nothing on, and says how it joins again`(
+            settings: [String: String]
+        ) throws {
             try Cluster.run(settings) { cluster in
                 let master = try cluster.master.connect()
                 try master.ok("CREATE DATABASE d")
@@ -23,7 +25,9 @@ extension ClusterTier {
                 for id in ids { try waitUntil("\(id) is removed") { try master.run(".remove \(id)").error == nil } }
                 try away.launch()
                 for node in [gone, away] {
-                    try waitUntil("\(node.name) knows") { try (try? node.connect())?.run("SELECT 1").error?.code == "REMOVED" }
+                    try waitUntil("\(node.name) knows") {
+                        try (try? node.connect())?.run("SELECT 1").error?.code == "REMOVED"
+                    }
                     let client = try node.connect()
                     for sql in ["SELECT * FROM d.t", "INSERT INTO d.t VALUES (2)", "BEGIN", ".outcome x"] {
                         let words = try client.refused("REMOVED", sql)

@@ -10,14 +10,19 @@ extension LongTier {
             defer { cluster.remove() }
             for number in 1...4 {
                 try cluster.add(number == 1 ? "master" : "node\(number)", settings).launch()
-                try waitUntil("node \(number) votes", within: 60) { (try? cluster.master.status("members"))?.hasSuffix("\(number)=voter") == true }
+                try waitUntil("node \(number) votes", within: 60) {
+                    (try? cluster.master.status("members"))?.hasSuffix("\(number)=voter") == true
+                }
             }
-            try waitUntil("the master accepts a write") { (try? cluster.master.connect().ok("CREATE DATABASE IF NOT EXISTS d")) != nil }
+            try waitUntil("the master accepts a write") {
+                (try? cluster.master.connect().ok("CREATE DATABASE IF NOT EXISTS d")) != nil
+            }
         }
 
         @Test func `commits stop counting a learner that falls silent during its promotion`() throws {
             let settings = [
-                "failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#, "replication": #"{"peerTimeoutMs": 120000, "ackTimeoutMs": 25000}"#,
+                "failover": #"{"mode": "automatic", "electionTimeoutMs": 3000}"#,
+                "replication": #"{"peerTimeoutMs": 120000, "ackTimeoutMs": 25000}"#,
             ]
             try Cluster.run(settings) { cluster in
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] {
@@ -39,7 +44,9 @@ extension LongTier {
                 distant.settings["failover"] = settings["failover"]
                 try distant.writeConfiguration()
                 distant.signal(SIGHUP)
-                try waitUntil("commits count the learner", within: 60) { try cluster.master.status("commits").contains("until 3 nodes") }
+                try waitUntil("commits count the learner", within: 60) {
+                    try cluster.master.status("commits").contains("until 3 nodes")
+                }
                 proxy.hold(.forth)
                 try #require(try cluster.master.status("members").hasSuffix("4=learner"))
                 let goal = writer.acknowledged + 20

@@ -32,11 +32,19 @@ extension ClusterTier {
                 var chunk = [UInt8](repeating: 0, count: 1 << 16)
                 let count = read(reader, &chunk, chunk.count)
                 if count > 0 { log += chunk[..<count] }
-                return log.last == UInt8(ascii: "\n") && String(decoding: log, as: UTF8.self).contains("log lines were dropped")
+                return log.last == UInt8(ascii: "\n")
+                    && String(decoding: log, as: UTF8.self).contains("log lines were dropped")
             }
             let lines = String(decoding: log, as: UTF8.self).split(separator: "\n")
-            #expect(lines.allSatisfy { $0.hasPrefix("time=") && $0.split(separator: "time=").count == 1 }, "lines are whole")
-            let missing = try #require(lines.first { $0.contains("log lines were dropped") }?.split(separator: "count=").last.flatMap { Int($0) })
+            #expect(
+                lines.allSatisfy { $0.hasPrefix("time=") && $0.split(separator: "time=").count == 1 },
+                "lines are whole"
+            )
+            let missing = try #require(
+                lines.first { $0.contains("log lines were dropped") }?.split(separator: "count=").last.flatMap {
+                    Int($0)
+                }
+            )
             let told = lines.count { $0.contains("asked for a link") }
             #expect(missing > 0 && missing + told <= 6000 + 20, "\(missing) missing, \(told) told")
             #expect(try client.value("SELECT 2") == "2")
@@ -64,7 +72,9 @@ extension ClusterTier {
             try node.launch()
             #expect(try node.waitForEnd() == 1)
             let count = read(reader, &chunk, chunk.count)
-            #expect(String(decoding: chunk.prefix(max(0, count)), as: UTF8.self).contains("another program listens there"))
+            #expect(
+                String(decoding: chunk.prefix(max(0, count)), as: UTF8.self).contains("another program listens there")
+            )
         }
     }
 }

@@ -8,7 +8,8 @@ extension LongTier {
     @Suite struct LimitTests {
         @Test func `limits of requests, clients and time`() throws {
             let settings = [
-                "limits": #"{"lineBytes": 2048, "connectionsMax": 5, "idleMs": 1500, "statementMs": 700}"#, "pool": #"{"connectionsMax": 2}"#,
+                "limits": #"{"lineBytes": 2048, "connectionsMax": 5, "idleMs": 1500, "statementMs": 700}"#,
+                "pool": #"{"connectionsMax": 2}"#,
             ]
             try Cluster.run(slaves: 0, settings) { cluster in
                 let client = try cluster.master.connect()
@@ -64,7 +65,9 @@ extension LongTier {
                 try asked.ok("CREATE DATABASE d")
                 try waitUntil("it gets what is written") { slave.mariadb("SHOW DATABASES LIKE 'd'").output == "d" }
                 for client in clients { client.close() }
-                try waitUntil("all is well again", within: 40) { (try? master.status("health").hasPrefix("All is well")) ?? false }
+                try waitUntil("all is well again", within: 40) {
+                    (try? master.status("health").hasPrefix("All is well")) ?? false
+                }
             }
         }
 
@@ -87,12 +90,16 @@ extension LongTier {
             address.sun_family = sa_family_t(AF_UNIX)
             withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: path.utf8.prefix($0.count - 1)) }
             _ = withUnsafePointer(to: &address) {
-                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_un>.size)) }
+                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                    connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
+                }
             }
             return descriptor
         }
 
-        @Test func `requests that never end take no more memory than all clients may, and small ones are served`() throws {
+        @Test func `requests that never end take no more memory than all clients may, and small ones are served`()
+            throws
+        {
             try Cluster.run(slaves: 0, ["limits": #"{"lineBytes": 4194304, "allRequestBytes": 33554432}"#]) { cluster in
                 let node = cluster.master
                 let before = node.memory
@@ -115,7 +122,9 @@ extension LongTier {
                 #expect(try refused.reply().rows == [["2"]])
                 for client in clients where client !== refused { client.close() }
                 let long = String(repeating: "y", count: 4_000_000)
-                try waitUntil("a long one is served again") { try refused.run("SELECT LENGTH('\(long)')").rows == [["4000000"]] }
+                try waitUntil("a long one is served again") {
+                    try refused.run("SELECT LENGTH('\(long)')").rows == [["4000000"]]
+                }
             }
         }
 
@@ -150,7 +159,8 @@ extension LongTier {
         }
 
         @Test func `replies that nobody reads have a limit together, and all are read to their ends later`() throws {
-            try Cluster.run(slaves: 0, ["limits": #"{"outputBufferBytes": 16777216, "allOutputBytes": 8388608}"#]) { cluster in
+            try Cluster.run(slaves: 0, ["limits": #"{"outputBufferBytes": 16777216, "allOutputBytes": 8388608}"#]) {
+                cluster in
                 let node = cluster.master
                 let before = node.memory
                 let clients = try (0..<8).map { _ in
@@ -191,7 +201,10 @@ extension LongTier {
                 let replies = try clients.map { try $0.reply() }
                 #expect(replies.filter { $0.error == nil }.count == 8)
                 for reply in replies where reply.error != nil {
-                    #expect(reply.explanation.hasPrefix("POOL-EXHAUSTED 08004 this account has 8 of"), "\(reply.explanation)")
+                    #expect(
+                        reply.explanation.hasPrefix("POOL-EXHAUSTED 08004 this account has 8 of"),
+                        "\(reply.explanation)"
+                    )
                 }
             }
         }
@@ -206,7 +219,12 @@ extension LongTier {
                 let grown = cluster.master.memory - before
                 #expect(grown < 40 << 20, "grown by \(grown >> 20) MB")
                 let connections = try #require(
-                    Int(try clients[0].value("SELECT COUNT(*) FROM information_schema.processlist WHERE user = 'ddbnode_client'") ?? ""))
+                    Int(
+                        try clients[0].value(
+                            "SELECT COUNT(*) FROM information_schema.processlist WHERE user = 'ddbnode_client'"
+                        ) ?? ""
+                    )
+                )
                 #expect(connections <= 64)
             }
         }
@@ -221,7 +239,8 @@ extension LongTier {
                 try lazy.ask(sql)
                 let other = try cluster.master.connect()
                 try waitUntil("the node waits for the client") {
-                    try other.value("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT seq%'") == "1"
+                    try other.value("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT seq%'")
+                        == "1"
                 }
                 for number in 0..<200 {
                     #expect(try other.value("SELECT \(number)") == "\(number)")

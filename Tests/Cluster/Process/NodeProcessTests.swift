@@ -13,13 +13,17 @@ extension ClusterTier {
                 let second = Processes.shell("\(start) --role master --listen 127.0.0.1:\(port) --data \(master.data)")
                 #expect(second.code == 2)
                 #expect(second.output.contains("is used by another running ddbnode"), "\(second.output)")
-                let taken = Processes.shell("\(start) --role master --listen 127.0.0.1:\(master.port) --data \(master.home)/other")
+                let taken = Processes.shell(
+                    "\(start) --role master --listen 127.0.0.1:\(master.port) --data \(master.home)/other"
+                )
                 #expect(taken.code == 1)
                 #expect(taken.output.contains("another program listens there"), "\(taken.output)")
                 try master.stop()
                 let cluster = "\(master.home)/other-cluster.json"
                 Processes.shell(#"echo '{"role": "master", "cluster": {"name": "other"}}' > \#(cluster)"#)
-                let other = Processes.shell("\(start) --config \(cluster) --listen 127.0.0.1:\(master.port) --data \(master.data)")
+                let other = Processes.shell(
+                    "\(start) --config \(cluster) --listen 127.0.0.1:\(master.port) --data \(master.data)"
+                )
                 #expect(other.code == 2)
                 #expect(other.output.contains("whose cluster is"), "\(other.output)")
             }

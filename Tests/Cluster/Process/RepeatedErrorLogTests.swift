@@ -6,15 +6,28 @@ extension LongTier {
     /// What the log says, and how often, while something is tried again and again.
     @Suite struct RepeatedErrorLogTests {
         /// How many of the log's lines have that in them.
-        private func count(_ words: String, _ node: NodeProcess) -> Int { node.logText.split(separator: "\n").count { $0.contains(words) } }
+        private func count(_ words: String, _ node: NodeProcess) -> Int {
+            node.logText.split(separator: "\n").count { $0.contains(words) }
+        }
 
         private func slave(_ cluster: Cluster, of port: UInt16) throws -> NodeProcess {
-            let node = try NodeProcess(name: "lost", port: Ports.next(), in: cluster.root, role: "slave", master: port, settings: [:])
+            let node = try NodeProcess(
+                name: "lost",
+                port: Ports.next(),
+                in: cluster.root,
+                role: "slave",
+                master: port,
+                settings: [:]
+            )
             try DatabaseTemplate.copy(into: node.data)
             return node
         }
 
-        @Test func `a slave whose master is not there, or says nothing, tells so within two seconds, and then ever more seldom`() throws {
+        @Test
+        func
+            `a slave whose master is not there, or says nothing, tells so within two seconds, and then ever more seldom`()
+            throws
+        {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let silent = Ports.next()
@@ -28,7 +41,9 @@ extension LongTier {
                 let words = port == silent ? "no answer yet from the master" : "no link to the master; trying again"
                 // The database comes first, which takes a while on a busy machine.
                 try waitUntil("it looks for its master", within: 30) { (try? node.status("database")) == "up" }
-                try waitUntil("it says what it tries") { count(words, node) > 0 && node.logText.contains("127.0.0.1:\(port)") }
+                try waitUntil("it says what it tries") {
+                    count(words, node) > 0 && node.logText.contains("127.0.0.1:\(port)")
+                }
                 guard port != silent else { continue }
                 sleep(10)
                 #expect((2...6).contains(count(words, node)), "\(node.logText)")
@@ -39,7 +54,12 @@ extension LongTier {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let node = try cluster.add(
-                "master", ["database": #"{"mode": "external", "socket": "\#(cluster.root)/nowhere", "user": "u", "password": "p"}"#])
+                "master",
+                [
+                    "database":
+                        #"{"mode": "external", "socket": "\#(cluster.root)/nowhere", "user": "u", "password": "p"}"#
+                ]
+            )
             try node.launch()
             try waitUntil("it listens") { node.logText.contains("msg=listening") }
             try waitUntil("it says so") { count("no connection to the database; trying again", node) > 0 }
@@ -71,7 +91,9 @@ extension LongTier {
                 _ = try cluster.waitForLeader()
                 for node in cluster.slaves { node.kill() }
                 try old.launch()
-                try waitUntil("it says so") { (try? old.status("health"))?.contains("finds no master: node 2 at ") ?? false }
+                try waitUntil("it says so") {
+                    (try? old.status("health"))?.contains("finds no master: node 2 at ") ?? false
+                }
                 let client = try old.connect()
                 let words = try #require(try client.run("CREATE TABLE d.t (a INT)").error).message
                 let reads = try client.run("SELECT 1").error

@@ -39,7 +39,9 @@ extension LongTier {
                 node.settings["authentication"] = #""accounts""#
                 node.settings["cluster"] = #"{"secret": "of these tests alone"}"#
                 try node.launch()
-                try waitUntil("it lets the account in") { (try? node.connect().run(".auth u right").error == nil) ?? false }
+                try waitUntil("it lets the account in") {
+                    (try? node.connect().run(".auth u right").error == nil) ?? false
+                }
                 let comeAndGo = { (count: Int) in
                     for round in 0..<count {
                         let client = try node.connect(timeout: 10)
@@ -61,7 +63,8 @@ extension LongTier {
             }
         }
 
-        private static let sleeping = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
+        private static let sleeping =
+            "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
 
         @Test func `snapshots and verifications that are broken off leave nothing open`() throws {
             try Cluster.run(slaves: 1) { cluster in
@@ -99,7 +102,9 @@ extension LongTier {
 
         @Test func `a client that leaves ends its statement, whoever it is and whatever its commits wait for`() throws {
             try Cluster.withAccounts(slaves: 2, making: []) { cluster in
-                let leader = try #require(try cluster.nodes.first { try $0.login("boss").ok(".role").fields["role"] == "master" })
+                let leader = try #require(
+                    try cluster.nodes.first { try $0.login("boss").ok(".role").fields["role"] == "master" }
+                )
                 let holder = try leader.login("boss")
                 try holder.ok("SELECT GET_LOCK('l', 0)")
                 let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User lock'"

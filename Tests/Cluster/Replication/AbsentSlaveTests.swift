@@ -28,25 +28,36 @@ extension LongTier {
                 func row(_ node: NodeProcess, on teller: NodeProcess) throws -> [String?]? {
                     try teller.connect().ok(".nodes").rows.first { $0[2] == "127.0.0.1:\(node.port)" }
                 }
-                func state(_ node: NodeProcess, on teller: NodeProcess) throws -> String? { try row(node, on: teller)?[3] }
+                func state(_ node: NodeProcess, on teller: NodeProcess) throws -> String? {
+                    try row(node, on: teller)?[3]
+                }
                 func seen(_ node: NodeProcess, on teller: NodeProcess) throws -> String? {
                     try row(node, on: teller)?.last ?? nil
                 }
                 for teller in [master, here] {
                     try waitUntil("\(teller.name) knows of all") { try teller.connect().ok(".nodes").rows.count == 3 }
                     #expect(try seen(teller, on: teller) == "0")
-                    for node in cluster.nodes { #expect(try Int(seen(node, on: teller) ?? "") ?? .max < 5000, "\(node.name) on \(teller.name)") }
+                    for node in cluster.nodes {
+                        #expect(try Int(seen(node, on: teller) ?? "") ?? .max < 5000, "\(node.name) on \(teller.name)")
+                    }
                 }
                 let left = ContinuousClock.now
                 try away.stop()
                 try waitUntil("the master logs why") { master.logText.contains(#"msg="slave left""#) }
                 let why = master.logText.split(separator: "\n").first { $0.contains("slave left") } ?? ""
-                #expect(why.contains(#"why="the slave closed the link""#) || why.contains(#"why="closed or reset by the other side""#), "\(why)")
+                #expect(
+                    why.contains(#"why="the slave closed the link""#)
+                        || why.contains(#"why="closed or reset by the other side""#),
+                    "\(why)"
+                )
                 for teller in [master, here] {
                     try waitUntil("\(teller.name) tells its age") { try Int(seen(away, on: teller) ?? "") ?? 0 > 2000 }
                     let (age, elapsed) = (try Int(seen(away, on: teller) ?? "") ?? 0, ContinuousClock.now - left)
                     // It was heard a heartbeat before it was stopped at most.
-                    #expect(elapsed > .milliseconds(age - 2000) && elapsed < .milliseconds(age + 30000), "\(age) ms after \(elapsed)")
+                    #expect(
+                        elapsed > .milliseconds(age - 2000) && elapsed < .milliseconds(age + 30000),
+                        "\(age) ms after \(elapsed)"
+                    )
                 }
                 #expect(try state(master, on: here) == "serving" && state(away, on: here) == "away")
                 master.kill()
@@ -56,7 +67,9 @@ extension LongTier {
                 try master.launch()
                 try master.waitUntilServing()
                 #expect(try seen(away, on: master) == nil)
-                try waitUntil("it is told so", within: 10) { try seen(away, on: here) == nil && (Int(seen(master, on: here) ?? "") ?? .max) < 1500 }
+                try waitUntil("it is told so", within: 10) {
+                    try seen(away, on: here) == nil && (Int(seen(master, on: here) ?? "") ?? .max) < 1500
+                }
                 try waitUntil("it serves again") { try state(master, on: here) == "serving" }
             }
         }
@@ -70,7 +83,9 @@ extension LongTier {
                 for _ in 0..<2 {
                     let database = try #require(slave.databasePID)
                     try Processes.hold(database)
-                    for _ in 0..<25 { try client.ok("INSERT INTO d.t (v) SELECT REPEAT(MD5(seq), 600) FROM d.seq_1_to_100") }
+                    for _ in 0..<25 {
+                        try client.ok("INSERT INTO d.t (v) SELECT REPEAT(MD5(seq), 600) FROM d.seq_1_to_100")
+                    }
                     kill(database, SIGCONT)
                     try cluster.requireSameEverywhere()
                 }
@@ -91,7 +106,10 @@ extension LongTier {
                     try client.ok("INSERT INTO d.t VALUES (\(number), REPEAT(RANDOM_BYTES(1024), 4096))")
                     most = max(most, cluster.master.memory)
                 }
-                #expect(most - before < 64 << 20, "the master grew by \((most - before) >> 20) MB while 300 MB were written")
+                #expect(
+                    most - before < 64 << 20,
+                    "the master grew by \((most - before) >> 20) MB while 300 MB were written"
+                )
                 cluster.slave(1).signal(SIGCONT)
                 try cluster.waitForSlaves(within: 120)
                 let checksum = "CHECKSUM TABLE d.t"

@@ -4,7 +4,8 @@ import Testing
 extension ClusterTier {
     /// The binlog's old files.
     @Suite struct BinlogPurgeTests {
-        private static let database = #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "max_binlog_size": "65536"}}"#
+        private static let database =
+            #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "max_binlog_size": "65536"}}"#
 
         private func run(_ replication: String, _ body: (Cluster, Client) throws -> Void) throws {
             try Cluster.run(slaves: 1, ["database": Self.database, "replication": replication]) { cluster in
@@ -19,7 +20,9 @@ extension ClusterTier {
             for _ in 0..<count { try client.ok("INSERT INTO d.t (v) VALUES (REPEAT('x', 20000))") }
         }
 
-        private func files(_ node: NodeProcess) throws -> Int { try node.root("SHOW BINARY LOGS").split(separator: "\n").count }
+        private func files(_ node: NodeProcess) throws -> Int {
+            try node.root("SHOW BINARY LOGS").split(separator: "\n").count
+        }
 
         @Test func `what every node has goes once it is old enough`() throws {
             try run(#"{"binlogKeepMs": 1000}"#) { cluster, client in
@@ -54,7 +57,9 @@ extension ClusterTier {
                 try waitUntil("it has looked") { try cluster.master.status("binlog.files") == "\(before)" }
                 try write(60, client)
                 try waitUntil("the oldest went") { try cluster.master.status("binlog.too_short_for") == "2" }
-                try waitUntil("no more is left than may be") { Int(try cluster.master.status("binlog.bytes")).map { $0 <= 1_048_576 } ?? false }
+                try waitUntil("no more is left than may be") {
+                    Int(try cluster.master.status("binlog.bytes")).map { $0 <= 1_048_576 } ?? false
+                }
                 try cluster.slave(1).launch()
                 try cluster.slave(1).waitUntilServing()
                 try waitUntil("it needs none any more") { try cluster.master.status("binlog.too_short_for") == "" }

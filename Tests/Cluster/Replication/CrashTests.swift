@@ -7,7 +7,8 @@ extension LongTier {
     @Suite struct CrashTests {
         /// Kills twice, each time after another so many hundred writes, drawn by a seed that the failure names.
         private func run(
-            seed: UInt64 = .random(in: 1...9999), kill: (Cluster) throws -> Void
+            seed: UInt64 = .random(in: 1...9999),
+            kill: (Cluster) throws -> Void
         ) throws {
             var draw = seed
             try Cluster.run { cluster in

@@ -1,7 +1,8 @@
 import Testing
 
 extension LongTier {
-    /// Definitions that depend on their session, their server or chance come out the same on every node, or are refused.
+    /// Definitions that depend on their session, their server or chance come out the same on every node, or are
+    /// refused.
     @Suite struct DeterministicDDLTests {
         private func run(_ body: (Client, Cluster) throws -> Void) throws {
             try Cluster.run { cluster in
@@ -21,8 +22,14 @@ extension LongTier {
                 try client.ok("CREATE TABLE aria (a INT, b INT, s POINT)")
                 try client.ok("CREATE TABLE chosen COMMENT 'x' SELECT 1 a, 3 b")
                 #expect(
-                    try client.value("SELECT GROUP_CONCAT(DISTINCT engine) FROM information_schema.tables WHERE table_name IN ('aria','chosen')")
-                        == "Aria")
+                    try client.value(
+                        """
+                        SELECT GROUP_CONCAT(DISTINCT engine) FROM information_schema.tables WHERE table_name IN \
+                        ('aria','chosen')
+                        """
+                    )
+                        == "Aria"
+                )
                 try client.refused("NOT-REPEATABLE", "ALTER TABLE chosen ADD q DECIMAL(30,20) AS (a/b) PERSISTENT")
                 try client.refused("NOT-REPEATABLE", "CREATE SEQUENCE s")
                 try client.ok("SET div_precision_increment=DEFAULT, default_storage_engine=InnoDB")
@@ -31,14 +38,18 @@ extension LongTier {
                 try client.refused("NOT-REPEATABLE", "CREATE TABLE wide (s VARCHAR(9) CHARACTER SET utf8)")
                 try client.ok("SET old_mode=DEFAULT")
                 try client.ok("CREATE TABLE wide (s VARCHAR(9) CHARACTER SET utf8)")
-                try client.refused("NOT-REPEATABLE", "CREATE FUNCTION sets() RETURNS INT BEGIN SET default_week_format=3; RETURN 1; END")
+                try client.refused(
+                    "NOT-REPEATABLE",
+                    "CREATE FUNCTION sets() RETURNS INT BEGIN SET default_week_format=3; RETURN 1; END"
+                )
             }
         }
 
         @Test func `a database is replaced whole or not at all`() throws {
             try run { client, _ in
                 for sql in [
-                    "CREATE TABLE a (i INT PRIMARY KEY)", "CREATE TABLE b (i INT, FOREIGN KEY (i) REFERENCES a (i))", "CREATE TABLE c (i INT)",
+                    "CREATE TABLE a (i INT PRIMARY KEY)", "CREATE TABLE b (i INT, FOREIGN KEY (i) REFERENCES a (i))",
+                    "CREATE TABLE c (i INT)",
                 ] {
                     try client.ok(sql)
                 }
@@ -64,7 +75,10 @@ extension LongTier {
                     try client.ok("COMMIT")
                 }
                 try client.refused("NOT-REPEATABLE", "ALTER TABLE t ADD n INT AUTO_INCREMENT PRIMARY KEY FIRST")
-                for sql in ["ALTER TABLE t ADD n INT", "UPDATE t SET n = ROWNUM()", "ALTER TABLE t MODIFY n INT AUTO_INCREMENT PRIMARY KEY"] {
+                for sql in [
+                    "ALTER TABLE t ADD n INT", "UPDATE t SET n = ROWNUM()",
+                    "ALTER TABLE t MODIFY n INT AUTO_INCREMENT PRIMARY KEY",
+                ] {
                     try client.ok(sql)
                 }
                 #expect(try client.rows("SELECT id FROM t ORDER BY n") == ["3", "1", "2", "7", "5", "8", "4"])
@@ -80,7 +94,10 @@ extension LongTier {
                 for none in ["NULL", "0"] {
                     try client.ok("CREATE OR REPLACE TABLE unnumbered (a BIGINT)")
                     try client.ok("INSERT INTO unnumbered VALUES (1), (2), (3), (\(none)), (\(none))")
-                    try client.refused("NOT-REPEATABLE", "ALTER TABLE unnumbered MODIFY a BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY")
+                    try client.refused(
+                        "NOT-REPEATABLE",
+                        "ALTER TABLE unnumbered MODIFY a BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY"
+                    )
                 }
             }
         }
@@ -102,7 +119,11 @@ extension LongTier {
                 try client.ok("SET @m = 'ANSI_QUOTES', @s = 'SELECT 1'")
                 try client.refused("UNKNOWN-STATEMENT", "SET STATEMENT sql_mode=@m FOR EXECUTE IMMEDIATE @s")
                 #expect(try client.rows("EXECUTE IMMEDIATE @s") == ["1"])
-                let sql = "SET STATEMENT max_sort_length=1025 FOR EXECUTE IMMEDIATE CONCAT('SELECT ', @@max_sort_length, '+', @@max_sort_length)"
+                let sql =
+                    """
+                    SET STATEMENT max_sort_length=1025 FOR EXECUTE IMMEDIATE CONCAT('SELECT ', @@max_sort_length, '+', \
+                    @@max_sort_length)
+                    """
                 #expect(try client.rows(sql) == ["2050"])
             }
         }
@@ -115,9 +136,17 @@ extension LongTier {
                 try client.ok("SET NAMES utf8mb4")
                 try client.ok("PREPARE written FROM 'ALTER TABLE t ADD w VARCHAR(40) DEFAULT UUID()'")
                 try client.refused("NOT-REPEATABLE", "EXECUTE written")
-                try client.ok("SET @u = 'ALTER TABLE t ADD u VARCHAR(40) DEFAULT UUID()', @d = 'CREATE TABLE there (i INT) DATA DIRECTORY=''/tmp'''")
+                try client.ok(
+                    """
+                    SET @u = 'ALTER TABLE t ADD u VARCHAR(40) DEFAULT UUID()', @d = 'CREATE TABLE there (i INT) DATA \
+                    DIRECTORY=''/tmp'''
+                    """
+                )
                 try client.refused("NOT-REPEATABLE", "EXECUTE IMMEDIATE @u")
-                try client.refused("NOT-REPEATABLE", "EXECUTE IMMEDIATE CONCAT(@u, ', ADD', CHAR(32 USING utf8mb4), 'w INT') -- and a comment")
+                try client.refused(
+                    "NOT-REPEATABLE",
+                    "EXECUTE IMMEDIATE CONCAT(@u, ', ADD', CHAR(32 USING utf8mb4), 'w INT') -- and a comment"
+                )
                 try client.ok("PREPARE p FROM /* it */ @d /*! */")
                 try client.refused("NOT-REPEATABLE", "EXECUTE p")
                 try client.ok("PREPARE p FROM @`u`")
@@ -128,13 +157,19 @@ extension LongTier {
                 try client.ok("EXECUTE p USING @n + 1")
                 #expect(try client.rows("SELECT id FROM t") == ["1", "2", "7", "8"])
                 #expect(try client.run("EXECUTE IMMEDIATE @nothing").error?.code == "1064")
-                try client.ok("CREATE FUNCTION writes() RETURNS TEXT BEGIN INSERT INTO t VALUES (99); RETURN 'SELECT 1'; END")
+                try client.ok(
+                    "CREATE FUNCTION writes() RETURNS TEXT BEGIN INSERT INTO t VALUES (99); RETURN 'SELECT 1'; END"
+                )
                 try client.refused("UNKNOWN-STATEMENT", "EXECUTE IMMEDIATE writes()")
                 try client.refused("UNKNOWN-STATEMENT", "PREPARE p FROM CONCAT(writes(), ' ')")
                 #expect(try client.rows("SELECT COUNT(*) FROM t WHERE id = 99") == ["0"])
                 // What a routine puts together nobody reads before: no slave stops for it.
                 try client.ok(
-                    "CREATE PROCEDURE makes() EXECUTE IMMEDIATE CONCAT(TRIM('CREATE TABLE there (i INT) ENGINE=Aria DATA DIR'), 'ECTORY=''/tmp''')")
+                    """
+                    CREATE PROCEDURE makes() EXECUTE IMMEDIATE CONCAT(TRIM('CREATE TABLE there (i INT) ENGINE=Aria \
+                    DATA DIR'), 'ECTORY=''/tmp''')
+                    """
+                )
                 try client.ok("CALL makes()")
                 try client.ok("INSERT INTO there VALUES (1)")
                 try client.ok("CREATE TABLE back LIKE t")
@@ -145,7 +180,9 @@ extension LongTier {
         @Test func `variables that share their storage in the server are each noticed`() throws {
             try run { client, _ in
                 try client.ok("CREATE TABLE t (k INT PRIMARY KEY)")
-                for sql in ["SET timestamp=5", "SET sql_safe_updates=0", "SET foreign_key_checks=0", "SET unique_checks=0"] { try client.ok(sql) }
+                for sql in [
+                    "SET timestamp=5", "SET sql_safe_updates=0", "SET foreign_key_checks=0", "SET unique_checks=0",
+                ] { try client.ok(sql) }
                 #expect(try client.value("SELECT @@unique_checks") == "1")
                 let written = try client.ok("INSERT INTO t VALUES (1)").gtid
                 #expect(try client.value("SELECT @@gtid_binlog_pos") == written)

@@ -5,8 +5,10 @@ extension ClusterTier {
     /// Statements that report an error after they have changed something, and DDL that waits for its locks.
     @Suite struct FailedStatementTests {
         private static let related = [
-            "CREATE TABLE parent (id INT PRIMARY KEY, a INT, b INT, c INT, e INT)", "INSERT INTO parent (id) VALUES (1), (2)",
-            "CREATE TABLE child (id INT PRIMARY KEY, n INT, FOREIGN KEY (id) REFERENCES parent (id))", "INSERT INTO child VALUES (1, 0), (2, 0)",
+            "CREATE TABLE parent (id INT PRIMARY KEY, a INT, b INT, c INT, e INT)",
+            "INSERT INTO parent (id) VALUES (1), (2)",
+            "CREATE TABLE child (id INT PRIMARY KEY, n INT, FOREIGN KEY (id) REFERENCES parent (id))",
+            "INSERT INTO child VALUES (1, 0), (2, 0)",
         ]
 
         private func start(_ statements: String..., on cluster: Cluster, user: String = "app") -> Background<UInt32?> {
@@ -19,7 +21,11 @@ extension ClusterTier {
         }
 
         private func waitUntilWaiting(_ start: String, on cluster: Cluster) throws {
-            let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock' AND INFO LIKE '%\(start)%'"
+            let waiting =
+                """
+                SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock' AND INFO LIKE \
+                '%\(start)%'
+                """
             try waitUntil("\(start) waits") { try cluster.master.root(waiting) != "0" }
         }
 
@@ -32,10 +38,15 @@ extension ClusterTier {
         @Test func `no kill and no timeout leaves DDL on the master alone`() throws {
             let limit = "SET max_statement_time = 1"
             let cases = [
-                ("DO 0", "ALTER TABLE parent WAIT 60 DROP a", "KILL QUERY"), ("DO 0", "ALTER TABLE parent WAIT 60 DROP b", "KILL"),
-                (limit, "ALTER TABLE parent WAIT 60 DROP c", ""), (limit, "/*!50000 ALTER TABLE parent DROP e */", ""),
+                ("DO 0", "ALTER TABLE parent WAIT 60 DROP a", "KILL QUERY"),
+                ("DO 0", "ALTER TABLE parent WAIT 60 DROP b", "KILL"), (limit, "ALTER TABLE parent WAIT 60 DROP c", ""),
+                (limit, "/*!50000 ALTER TABLE parent DROP e */", ""),
                 (limit, "EXECUTE IMMEDIATE 'ALTER TABLE parent ADD f INT'", ""),
-                ("DO 0", "SET STATEMENT max_statement_time = 0.9, lock_wait_timeout = 60 FOR ALTER TABLE parent ADD g INT", ""),
+                (
+                    "DO 0",
+                    "SET STATEMENT max_statement_time = 0.9, lock_wait_timeout = 60 FOR ALTER TABLE parent ADD g INT",
+                    ""
+                ),
             ]
             try Cluster.runWithSchema(Self.related) { cluster in
                 let client = try Driver(cluster.master, database: "d")
@@ -43,7 +54,10 @@ extension ClusterTier {
                 for (number, (setting, ddl, ending)) in cases.enumerated() {
                     let holder = try Driver(cluster.master, database: "d")
                     for sql in ["BEGIN", "SELECT * FROM child"] { try holder.run(sql) }
-                    let trigger = start("CREATE TRIGGER g\(number) BEFORE INSERT ON child FOR EACH ROW DO 1", on: cluster)
+                    let trigger = start(
+                        "CREATE TRIGGER g\(number) BEFORE INSERT ON child FOR EACH ROW DO 1",
+                        on: cluster
+                    )
                     try waitUntilWaiting("CREATE TRIGGER", on: cluster)
                     let alter = start(setting, ddl, on: cluster)
                     try waitUntilWaiting("ALTER TABLE", on: cluster)
@@ -52,20 +66,28 @@ extension ClusterTier {
                     try client.run("DO SLEEP(1.3)")
                     try holder.run("COMMIT")
                     _ = (try alter.value(), try trigger.value())
-                    try waitUntil("the ALTER has ended") { try !cluster.master.root("SHOW PROCESSLIST").contains("ALTER TABLE") }
+                    try waitUntil("the ALTER has ended") {
+                        try !cluster.master.root("SHOW PROCESSLIST").contains("ALTER TABLE")
+                    }
                     try cluster.requireSameEverywhere()
                 }
                 #expect(try cluster.slaves.allSatisfy { try $0.status("rebuilds") == "0" })
             }
         }
 
-        @Test func `DDL whose time the node keeps ends at its limit, and leaves the session's limit as it was`() throws {
+        @Test func `DDL whose time the node keeps ends at its limit, and leaves the session's limit as it was`() throws
+        {
             try Cluster.runWithSchema(Self.related) { cluster in
-                let (client, holder) = (try Driver(cluster.master, database: "d"), try Driver(cluster.master, database: "d"))
+                let (client, holder) = (
+                    try Driver(cluster.master, database: "d"), try Driver(cluster.master, database: "d")
+                )
                 for sql in ["BEGIN", "SELECT * FROM parent"] { try holder.run(sql) }
-                for sql in ["SET max_statement_time = 0.3", "PREPARE s FROM 'ALTER TABLE parent DROP a'"] { try client.run(sql) }
+                for sql in ["SET max_statement_time = 0.3", "PREPARE s FROM 'ALTER TABLE parent DROP a'"] {
+                    try client.run(sql)
+                }
                 for sql in [
-                    "EXECUTE s", "SET STATEMENT max_statement_time=.2 FOR EXECUTE s", "SET STATEMENT max_statement_time=0.1 FOR DROP TABLE parent",
+                    "EXECUTE s", "SET STATEMENT max_statement_time=.2 FOR EXECUTE s",
+                    "SET STATEMENT max_statement_time=0.1 FOR DROP TABLE parent",
                 ] {
                     try client.refused(1969, sql)
                     #expect(try client.run("SELECT @@max_statement_time") == ["0.300000"])
@@ -83,10 +105,17 @@ extension ClusterTier {
                 for (column, held) in [("a", "UPDATE child SET n = 5 WHERE id = 1"), ("b", "SELECT * FROM parent")] {
                     let holder = try Driver(cluster.master, database: "d")
                     for sql in ["BEGIN", held] { try holder.run(sql) }
-                    let alter = start("SET autocommit = 0", "UPDATE parent SET e = 7 WHERE id = 2", "ALTER TABLE parent DROP \(column)", on: cluster)
+                    let alter = start(
+                        "SET autocommit = 0",
+                        "UPDATE parent SET e = 7 WHERE id = 2",
+                        "ALTER TABLE parent DROP \(column)",
+                        on: cluster
+                    )
                     _ = try session(running: "ALTER TABLE", client)
                     for _ in 1...20 {
-                        for sql in ["SELECT id FROM parent", "UPDATE child SET n = n + 1 WHERE id = 2", "DO SLEEP(0.05)"] { try client.run(sql) }
+                        for sql in [
+                            "SELECT id FROM parent", "UPDATE child SET n = n + 1 WHERE id = 2", "DO SLEEP(0.05)",
+                        ] { try client.run(sql) }
                     }
                     #expect(try !alter.isDone && client.run("SELECT e FROM parent WHERE id = 2") == ["7"])
                     try holder.run("COMMIT")
@@ -103,8 +132,12 @@ extension ClusterTier {
         }
 
         @Test func `an account that may not alter a table gets its error at once`() throws {
-            let accounts = ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "CREATE USER reader@localhost IDENTIFIED BY 'p'"]
-            try Cluster.withAccounts(making: accounts + ["GRANT SELECT, LOCK TABLES ON d.* TO reader@localhost"]) { cluster in
+            let accounts = [
+                "CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)",
+                "CREATE USER reader@localhost IDENTIFIED BY 'p'",
+            ]
+            try Cluster.withAccounts(making: accounts + ["GRANT SELECT, LOCK TABLES ON d.* TO reader@localhost"]) {
+                cluster in
                 let holder = try Driver(cluster.master, user: "boss", password: "p", database: "d")
                 for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
                 #expect(try start("ALTER TABLE t ADD n INT", on: cluster, user: "reader").value(within: 10) == 1142)
@@ -115,7 +148,8 @@ extension ClusterTier {
         @Test func `a CREATE OR REPLACE that fails only on the master drops its table on every node`() throws {
             let wide = (1...40).map { "c\($0) CHAR(255)" }.joined(separator: ", ")
             let mistakes = [
-                "CREATE OR REPLACE TABLE t (\(wide)) CHARSET latin1", "/* migration */ create or replace table d.`t`(a INT) KEY_BLOCK_SIZE=3",
+                "CREATE OR REPLACE TABLE t (\(wide)) CHARSET latin1",
+                "/* migration */ create or replace table d.`t`(a INT) KEY_BLOCK_SIZE=3",
                 "CREATE OR REPLACE TABLE t (a INT, a INT)", "CREATE OR REPLACE SEQUENCE t ENGINE=CSV",
             ]
             try Cluster.runWithSchema([]) { cluster in
@@ -131,7 +165,9 @@ extension ClusterTier {
         }
 
         @Test func `a queued RENAME runs before the writes that wait with it`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE orders (id INT PRIMARY KEY)", "CREATE TABLE orders_new (id INT PRIMARY KEY)"]) { cluster in
+            try Cluster.runWithSchema([
+                "CREATE TABLE orders (id INT PRIMARY KEY)", "CREATE TABLE orders_new (id INT PRIMARY KEY)",
+            ]) { cluster in
                 let locker = try Driver(cluster.master, database: "d")
                 try locker.run("LOCK TABLES orders WRITE")
                 let insert = start("INSERT INTO orders VALUES (1)", on: cluster)
@@ -147,20 +183,26 @@ extension ClusterTier {
 
         @Test func `accounts are equal after failed statements, a routine for another definer, and a restart`() throws {
             let schema = [
-                "CREATE TABLE t (id INT PRIMARY KEY, card INT)", "CREATE USER app IDENTIFIED BY 'old', clerk IDENTIFIED BY 'old', `o'x`, gone",
-                "CREATE ROLE r", "GRANT SELECT (id) ON d.t TO clerk", "GRANT SELECT ON d.* TO gone", "CREATE USER root@'127.0.0.1' IDENTIFIED BY 'p'",
+                "CREATE TABLE t (id INT PRIMARY KEY, card INT)",
+                "CREATE USER app IDENTIFIED BY 'old', clerk IDENTIFIED BY 'old', `o'x`, gone", "CREATE ROLE r",
+                "GRANT SELECT (id) ON d.t TO clerk", "GRANT SELECT ON d.* TO gone",
+                "CREATE USER root@'127.0.0.1' IDENTIFIED BY 'p'",
             ]
             let mistakes = [
-                "GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a password'", "GRANT SELECT, RELOAD ON d.* TO app IDENTIFIED BY 'new'",
-                "REVOKE SELECT (id, card) ON d.t FROM clerk", "GRANT r TO `o'x`, nobody", "GRANT INSERT ON d.t TO app, nobody",
-                "CREATE OR REPLACE USER gone IDENTIFIED VIA no_plugin", "GRANT SELECT ON d.* TO 'padded ' IDENTIFIED BY 'p', nobody",
+                "GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a password'",
+                "GRANT SELECT, RELOAD ON d.* TO app IDENTIFIED BY 'new'", "REVOKE SELECT (id, card) ON d.t FROM clerk",
+                "GRANT r TO `o'x`, nobody", "GRANT INSERT ON d.t TO app, nobody",
+                "CREATE OR REPLACE USER gone IDENTIFIED VIA no_plugin",
+                "GRANT SELECT ON d.* TO 'padded ' IDENTIFIED BY 'p', nobody",
                 #"GRANT SELECT ON d.* TO 'back\slash' IDENTIFIED BY 'p', nobody"#,
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 func grants(_ node: NodeProcess) -> [String] {
-                    ["app", "clerk", "`o'x`", "gone", "report", "r", "padded", #"`back\slash`"#, "root@'127.0.0.1'"].flatMap { account in
-                        node.mariadb("SHOW GRANTS FOR \(account)").output.split(separator: "\n").map(String.init).sorted()
-                    }
+                    ["app", "clerk", "`o'x`", "gone", "report", "r", "padded", #"`back\slash`"#, "root@'127.0.0.1'"]
+                        .flatMap { account in
+                            node.mariadb("SHOW GRANTS FOR \(account)").output.split(separator: "\n").map(String.init)
+                                .sorted()
+                        }
                 }
                 let client = try Driver(cluster.master, database: "d")
                 try client.run("SET sql_mode = 'NO_BACKSLASH_ESCAPES,NO_AUTO_CREATE_USER'")
@@ -177,7 +219,11 @@ extension ClusterTier {
                 try cluster.slave(1).stop()
                 try cluster.slave(1).launch()
                 try cluster.slave(1).waitUntilServing()
-                #expect(try cluster.slave(1).root("SELECT COUNT(*) FROM mysql.roles_mapping WHERE User = 'ddbnode_accounts'") == "1")
+                #expect(
+                    try cluster.slave(1).root(
+                        "SELECT COUNT(*) FROM mysql.roles_mapping WHERE User = 'ddbnode_accounts'"
+                    ) == "1"
+                )
                 try waitUntil("they are equal") { cluster.slaves.allSatisfy { grants($0) == grants(cluster.master) } }
                 try waitUntil("all is compared") { try cluster.master.status("verify.definitions") == "current" }
                 #expect(!cluster.master.logText.contains("a difference was found"))

@@ -4,7 +4,9 @@ import Testing
 extension ClusterTier {
     /// Tables whose rows one node's restart takes from it alone.
     @Suite struct MemoryTableTests {
-        private static let settings = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#]
+        private static let settings = [
+            "failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#
+        ]
 
         private func run(_ body: (Cluster) throws -> Void) throws {
             try Cluster.run(Self.settings) { cluster in
@@ -13,9 +15,15 @@ extension ClusterTier {
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.kept (id INT PRIMARY KEY)")
                 try client.ok(
-                    "CREATE TABLE d.`my rows` (id INT AUTO_INCREMENT PRIMARY KEY, v INT CHECK (v > 0), `un``seen` INT INVISIBLE) ENGINE=MEMORY")
+                    """
+                    CREATE TABLE d.`my rows` (id INT AUTO_INCREMENT PRIMARY KEY, v INT CHECK (v > 0), `un``seen` INT \
+                    INVISIBLE) ENGINE=MEMORY
+                    """
+                )
                 try client.ok("CREATE TABLE d.watched (id INT PRIMARY KEY) ENGINE=MEMORY")
-                try client.ok("CREATE TRIGGER d.seen AFTER INSERT ON d.watched FOR EACH ROW INSERT INTO d.kept VALUES (NEW.id)")
+                try client.ok(
+                    "CREATE TRIGGER d.seen AFTER INSERT ON d.watched FOR EACH ROW INSERT INTO d.kept VALUES (NEW.id)"
+                )
                 try client.ok("INSERT INTO d.`my rows` (id, v, `un``seen`) VALUES (1, 1, 5), (2, 2, 6)")
                 try client.ok("INSERT INTO d.watched VALUES (7)")
                 try cluster.waitForSlaves()
@@ -28,7 +36,9 @@ extension ClusterTier {
         private func requireEverywhere(_ rows: [String], _ cluster: Cluster) throws {
             // It has a trigger, so that its rows are not written again.
             if let leader = cluster.leader { _ = try leader.connect().run("TRUNCATE TABLE d.watched") }
-            for node in cluster.nodes { try waitUntil("\(node.name) has \(rows)") { try node.connect().rows(Self.read) == rows } }
+            for node in cluster.nodes {
+                try waitUntil("\(node.name) has \(rows)") { try node.connect().rows(Self.read) == rows }
+            }
             // Nothing of it wrote to a slave's binlog under a number of its own, or ended in a rebuild.
             try cluster.requireSameEverywhere()
             #expect(try cluster.nodes.allSatisfy { try Int($0.status("rebuilds")) ?? 0 == 0 })
@@ -59,7 +69,12 @@ extension ClusterTier {
                 let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
                 try client.ok("CREATE DATABASE d")
                 try client.ok("SET max_heap_table_size = 64 << 20")
-                try client.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, u INT UNIQUE, wide VARCHAR(2000)) ENGINE=MEMORY CHARSET utf8mb4")
+                try client.ok(
+                    """
+                    CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, u INT UNIQUE, wide VARCHAR(2000)) \
+                    ENGINE=MEMORY CHARSET utf8mb4
+                    """
+                )
                 try client.ok("INSERT INTO d.t SELECT seq, seq, 'x' FROM d.seq_1_to_500")
                 try cluster.waitForSlaves()
                 try slave.stop()
@@ -84,7 +99,9 @@ extension ClusterTier {
                 let slave = cluster.slave(1)
                 try slave.stop()
                 try slave.launch()
-                try waitUntil("health names the table") { try cluster.master.status("health").contains("MEMORY table `d`.`watched`") }
+                try waitUntil("health names the table") {
+                    try cluster.master.status("health").contains("MEMORY table `d`.`watched`")
+                }
                 #expect(try cluster.master.root("SELECT id FROM d.watched") == "7")
                 try cluster.master.connect().ok("DROP TRIGGER d.seen")
                 try waitUntil("it is well") { try cluster.master.status("health").hasPrefix("All is well") }
@@ -92,15 +109,22 @@ extension ClusterTier {
             }
         }
 
-        @Test func `health names a system-versioned table that a restarted slave lacks, and the master keeps its history`() throws {
+        @Test
+        func `health names a system-versioned table that a restarted slave lacks, and the master keeps its history`()
+            throws
+        {
             try run { cluster in
                 let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
                 try client.ok("CREATE TABLE d.dated (id INT PRIMARY KEY) ENGINE=MEMORY WITH SYSTEM VERSIONING")
-                for sql in ["DROP TRIGGER d.seen", "INSERT INTO d.dated VALUES (1)", "DELETE FROM d.dated"] { try client.ok(sql) }
+                for sql in ["DROP TRIGGER d.seen", "INSERT INTO d.dated VALUES (1)", "DELETE FROM d.dated"] {
+                    try client.ok(sql)
+                }
                 try cluster.waitForSlaves()
                 try slave.stop()
                 try slave.launch()
-                try waitUntil("health names the table") { try cluster.master.status("health").contains("MEMORY table `d`.`dated`") }
+                try waitUntil("health names the table") {
+                    try cluster.master.status("health").contains("MEMORY table `d`.`dated`")
+                }
                 #expect(try client.rows("SELECT id FROM d.dated FOR SYSTEM_TIME ALL") == ["1"])
                 try client.ok("DELETE HISTORY FROM d.dated")
                 try waitUntil("it is well") { try cluster.master.status("health").hasPrefix("All is well") }
@@ -118,23 +142,33 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 #expect(try slave.status("rebuilds") == "0")
                 #expect(slave.logs("skipping row errors on a MEMORY table whose rows this node lost"))
-                try waitUntil("the appliers are strict again") { try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT" }
+                try waitUntil("the appliers are strict again") {
+                    try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT"
+                }
                 #expect(!slave.logText.contains("behind the node's back"))
             }
         }
 
-        @Test func `a node that dies while it skips row errors is strict again, and verify finds what the skipping has hidden`() throws {
+        @Test
+        func
+            `a node that dies while it skips row errors is strict again, and verify finds what the skipping has hidden`()
+            throws
+        {
             try run { cluster in
                 let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
                 // A new master sends the other MEMORY table's rows again, at any moment.
                 try slave.root("SET sql_log_bin=0; DELETE FROM d.watched; DELETE FROM d.kept")
-                for sql in ["BEGIN", "UPDATE d.watched SET id = 8", "UPDATE d.kept SET id = 8", "COMMIT"] { try client.ok(sql) }
+                for sql in ["BEGIN", "UPDATE d.watched SET id = 8", "UPDATE d.kept SET id = 8", "COMMIT"] {
+                    try client.ok(sql)
+                }
                 try cluster.waitForSlaves()
                 try #require(try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "IDEMPOTENT")
                 slave.kill()
                 try slave.launch()
                 try slave.waitUntilServing()
-                try waitUntil("the appliers are strict again") { try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT" }
+                try waitUntil("the appliers are strict again") {
+                    try slave.root("SELECT @@GLOBAL.slave_exec_mode") == "STRICT"
+                }
                 #expect(try client.run(".verify d.kept").rows.filter { $0[4] == "differs" }.map { $0[2] } == ["2"])
             }
         }
@@ -145,7 +179,9 @@ extension ClusterTier {
                 try slave.stop()
                 try slave.launch()
                 let deadline = ContinuousClock.now + .seconds(60)
-                while try client.run(".switchover 2").word("master") != "2" { try #require(ContinuousClock.now < deadline) }
+                while try client.run(".switchover 2").word("master") != "2" {
+                    try #require(ContinuousClock.now < deadline)
+                }
                 try waitUntil("it serves as master") { cluster.leader === slave }
                 try requireEverywhere(["1|1", "2|2"], cluster)
             }

@@ -8,11 +8,15 @@ extension ClusterTier {
         private static let count = "SELECT COUNT(*) FROM d.t"
 
         /// A master and two slaves, and a table.
-        private func run(_ replication: String = #"{"ackTimeoutMs": 1500}"#, _ body: (Cluster, Client) throws -> Void) throws {
+        private func run(_ replication: String = #"{"ackTimeoutMs": 1500}"#, _ body: (Cluster, Client) throws -> Void)
+            throws
+        {
             try Cluster.run(["replication": replication]) { cluster in
                 let client = try cluster.master.connect()
                 // A slave receives the log before the master counts it for the quorum.
-                try waitUntil("the master accepts writes") { (try? client.ok("CREATE DATABASE IF NOT EXISTS d")) != nil }
+                try waitUntil("the master accepts writes") {
+                    (try? client.ok("CREATE DATABASE IF NOT EXISTS d")) != nil
+                }
                 try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()
                 try body(cluster, client)
@@ -23,7 +27,9 @@ extension ClusterTier {
         private func resumeSlaves(_ cluster: Cluster) { for slave in cluster.slaves { slave.signal(SIGCONT) } }
 
         private func requireRows(_ wanted: String, _ cluster: Cluster) throws {
-            for node in cluster.nodes { try waitUntil("\(node.name) has \(wanted)") { try node.connect().value(Self.count) == wanted } }
+            for node in cluster.nodes {
+                try waitUntil("\(node.name) has \(wanted)") { try node.connect().value(Self.count) == wanted }
+            }
             try cluster.requireSameEverywhere()
         }
 
@@ -34,7 +40,9 @@ extension ClusterTier {
                 let words = try client.refused("NO-QUORUM", "INSERT INTO d.t VALUES (1)")
                 #expect(words.contains("40003 not on enough nodes after 1500 ms"), "\(words)")
                 let position = try #require(
-                    words.split(separator: " ").last { $0.hasPrefix("0-1-") } ?? words.split(separator: " ").first { $0.hasPrefix("0-1-") })
+                    words.split(separator: " ").last { $0.hasPrefix("0-1-") }
+                        ?? words.split(separator: " ").first { $0.hasPrefix("0-1-") }
+                )
                 #expect(try client.value(Self.count) == "0", "the session goes on, and does not see it")
                 #expect(try cluster.master.root(Self.count) == "0", "nor does anybody else")
                 resumeSlaves(cluster)
@@ -85,9 +93,12 @@ extension ClusterTier {
 
         @Test func `a new master counts the slaves that return before its second heartbeat`() throws {
             try Cluster.runWithSchema(
-                ["CREATE TABLE t (v INT PRIMARY KEY)"], ["replication": #"{"heartbeatMs": 4000}"#, "failover": #"{"electionTimeoutMs": 20000}"#]
+                ["CREATE TABLE t (v INT PRIMARY KEY)"],
+                ["replication": #"{"heartbeatMs": 4000}"#, "failover": #"{"electionTimeoutMs": 20000}"#]
             ) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 let successor = cluster.slave(1)
                 try cluster.switchOver(to: successor)
                 // The quorum counts as lost after one second without slaves.
@@ -149,7 +160,9 @@ extension ClusterTier {
                 for other in others { #expect(try other.reply().error?.code == "NO-QUORUM") }
                 #expect(try client.value(Self.count) == "0")
                 resumeSlaves(cluster)
-                try waitUntil("all that was begun is there") { Int(try client.value(Self.count) ?? "").map { $0 >= 64 } ?? false }
+                try waitUntil("all that was begun is there") {
+                    Int(try client.value(Self.count) ?? "").map { $0 >= 64 } ?? false
+                }
                 try waitUntil("no connection is left in use") { try cluster.master.status("pool.in_use") == "0" }
                 try cluster.requireSameEverywhere()
             }
@@ -161,7 +174,9 @@ extension ClusterTier {
                 for _ in 0..<5 {
                     let other = try cluster.master.connect()
                     try other.ask("CALL d.big()")
-                    try waitUntil("it is stuck") { try cluster.master.root("SHOW PROCESSLIST").contains("Writing to net") }
+                    try waitUntil("it is stuck") {
+                        try cluster.master.root("SHOW PROCESSLIST").contains("Writing to net")
+                    }
                     other.abort()
                     try waitUntil("its connection is given back") { try cluster.master.status("pool.in_use") == "0" }
                 }
@@ -170,7 +185,12 @@ extension ClusterTier {
 
         @Test func `what a function or an implicit commit does is not broken off either`() throws {
             try run { cluster, client in
-                try client.ok("CREATE FUNCTION d.put(v INT) RETURNS INT MODIFIES SQL DATA BEGIN INSERT INTO d.t VALUES (v); RETURN v; END")
+                try client.ok(
+                    """
+                    CREATE FUNCTION d.put(v INT) RETURNS INT MODIFIES SQL DATA BEGIN INSERT INTO d.t VALUES (v); \
+                    RETURN v; END
+                    """
+                )
                 try client.ok("CREATE TABLE d.other (v INT)")
                 try cluster.waitForSlaves()
                 try stopSlaves(cluster)
@@ -181,7 +201,8 @@ extension ClusterTier {
                 try locking.ask("LOCK TABLES d.other READ")
                 let waiting = "(info LIKE 'SELECT d.put%' OR info LIKE 'LOCK TABLES%') AND time_ms > 300"
                 try waitUntil("both wait") {
-                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE \(waiting)") == "2"
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE \(waiting)")
+                        == "2"
                 }
                 calling.abort()
                 locking.abort()
@@ -194,8 +215,11 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a limit on statements is no limit on commits, and takes nothing that is asked about them away`() throws {
-            try Cluster.run(["replication": #"{"ackTimeoutMs": 30000}"#, "limits": #"{"statementMs": 700}"#]) { cluster in
+        @Test func `a limit on statements is no limit on commits, and takes nothing that is asked about them away`()
+            throws
+        {
+            try Cluster.run(["replication": #"{"ackTimeoutMs": 30000}"#, "limits": #"{"statementMs": 700}"#]) {
+                cluster in
                 let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
@@ -212,9 +236,11 @@ extension ClusterTier {
             try run { _, client in
                 try client.ok(
                     """
-                    CREATE PROCEDURE d.p() BEGIN DECLARE n INT DEFAULT 0; DECLARE begun DATETIME(3) DEFAULT SYSDATE(3); \
-                    WHILE TIMESTAMPDIFF(MICROSECOND, begun, SYSDATE(3)) < 5000000 DO SET n = n + 1; INSERT INTO d.t VALUES (n); END WHILE; END
-                    """)
+                    CREATE PROCEDURE d.p() BEGIN DECLARE n INT DEFAULT 0; DECLARE begun DATETIME(3) DEFAULT \
+                    SYSDATE(3); WHILE TIMESTAMPDIFF(MICROSECOND, begun, SYSDATE(3)) < 5000000 DO SET n = n + 1; INSERT \
+                    INTO d.t VALUES (n); END WHILE; END
+                    """
+                )
                 try client.ok("CALL d.p()")
             }
         }
@@ -226,7 +252,9 @@ extension ClusterTier {
             try stopSlaves(cluster)
             try client.ask("COMMIT")
             try waitUntil("it waits beyond the limit") {
-                try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info='COMMIT' AND time_ms > 1500") == "1"
+                try cluster.master.root(
+                    "SELECT COUNT(*) FROM information_schema.processlist WHERE info='COMMIT' AND time_ms > 1500"
+                ) == "1"
             }
             #expect(try cluster.master.root(Self.count) == before)
             resumeSlaves(cluster)
@@ -236,11 +264,15 @@ extension ClusterTier {
         @Test func `a client's own limit ends its queries, and never a commit`() throws {
             try Cluster.run(["replication": #"{"ackTimeoutMs": 30000}"#]) { cluster in
                 let client = try cluster.master.connect()
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "SET max_statement_time=0.3"] { try client.ok(sql) }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "SET max_statement_time=0.3"] {
+                    try client.ok(sql)
+                }
                 try cluster.waitForSlaves()
                 #expect(try client.run("SELECT SLEEP(20)").explanation.hasPrefix("1969"))
                 #expect(try client.value("SELECT @@max_statement_time") == "0.300000")
-                #expect(try client.run("SET STATEMENT max_statement_time=0.1 FOR SELECT SLEEP(20)").error?.code == "1969")
+                #expect(
+                    try client.run("SET STATEMENT max_statement_time=0.1 FOR SELECT SLEEP(20)").error?.code == "1969"
+                )
                 try commitBeyondLimit(client, cluster)
                 #expect(try client.run("SELECT SLEEP(20)").error?.code == "1969")
                 try client.ok("SET max_statement_time=DEFAULT")
@@ -259,7 +291,10 @@ extension ClusterTier {
                 try waitUntil("it says what it waits for") {
                     (try? cluster.master.status("health").contains("serves once 2 nodes hold what it has")) ?? false
                 }
-                #expect(try cluster.master.connect().run(Self.count).error?.code == "NOT-READY", "what is not on enough nodes is not shown")
+                #expect(
+                    try cluster.master.connect().run(Self.count).error?.code == "NOT-READY",
+                    "what is not on enough nodes is not shown"
+                )
                 resumeSlaves(cluster)
                 try cluster.master.waitUntilServing()
                 try requireRows("1", cluster)
@@ -300,7 +335,9 @@ extension ClusterTier {
                 #expect(try client.ok(".nodes").rows.count == 2)
                 cluster.slave(1).signal(SIGCONT)
                 try gone.launch()
-                try waitUntil("it is told") { (try? gone.status("link").contains("was removed from this cluster")) ?? false }
+                try waitUntil("it is told") {
+                    (try? gone.status("link").contains("was removed from this cluster")) ?? false
+                }
                 try cluster.master.stop()
                 try cluster.master.launch()
                 try cluster.master.waitUntilServing()
@@ -316,7 +353,9 @@ extension ClusterTier {
                 #expect(try cluster.master.status("commits") == "open: commits wait for no slave")
                 let third = try cluster.add("third")
                 try third.launch()
-                try waitUntil("commits wait") { try cluster.master.status("commits") == "commits wait until 2 nodes hold them" }
+                try waitUntil("commits wait") {
+                    try cluster.master.status("commits") == "commits wait until 2 nodes hold them"
+                }
                 for value in 1...20 { try client.ok("INSERT INTO d.t VALUES (\(value))") }
                 try third.waitUntilServing()
                 try requireRows("20", cluster)

@@ -43,7 +43,9 @@ extension ClusterTier {
                 try local.ok(".consistency local")
                 // A lock that the database's replica waits for, past the node.
                 let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(60)")
-                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let locked = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("the table is locked") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 #expect(try local.value("SELECT COUNT(*) FROM d.t") == "0")
@@ -55,13 +57,17 @@ extension ClusterTier {
         }
 
         @Test(arguments: [#""majority""#, "0"])
-        func `a session on a slave keeps seeing what it read on the master before the master's node knew of the commit`(acks: String) throws {
+        func `a session on a slave keeps seeing what it read on the master before the master's node knew of the commit`(
+            acks: String
+        ) throws {
             try run(acks: acks) { cluster, _ in
                 let slave = cluster.slave(1)
                 let reader = try slave.connect()
                 // The lock keeps the slave from applying the inserts.
                 let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(60)")
-                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let locked = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("the table is locked") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
                 for value in 1...10 {
                     // The node learns of a commit at the database's socket only by polling.
@@ -126,7 +132,9 @@ extension ClusterTier {
                 try cluster.master.connect().ok(".ping")
                 proxy.letGo(.forth)
                 #expect(try reader.reply().rows == [["1"]])
-                for _ in 0..<3 { #expect(try reader.reply().error?.code == "NO-QUORUM", "nothing confirms what came later") }
+                for _ in 0..<3 {
+                    #expect(try reader.reply().error?.code == "NO-QUORUM", "nothing confirms what came later")
+                }
                 proxy.letGo(.back)
                 try waitUntil("confirmed again") { try reader.run(sql).error == nil }
                 for _ in 0..<40 { try reader.ask(sql) }
@@ -143,12 +151,16 @@ extension ClusterTier {
                 try onMaster.ok("SELECT 1")
                 try passedOn.ok("SELECT @x")
                 try cluster.slave(1).hold()
-                for sql in ["SELECT * FROM d.t", "SELECT * FROM d.t FOR UPDATE", "EXECUTE IMMEDIATE 'SELECT * FROM d.t'"] {
+                for sql in [
+                    "SELECT * FROM d.t", "SELECT * FROM d.t FOR UPDATE", "EXECUTE IMMEDIATE 'SELECT * FROM d.t'",
+                ] {
                     try onMaster.refused("NO-QUORUM", sql)
                 }
                 try onMaster.ok("ROLLBACK")
                 // As a slave's session says it.
-                for request in [".consistency session", "SELECT 1", ".consistency linearizable"] { try onMaster.ok(request) }
+                for request in [".consistency session", "SELECT 1", ".consistency linearizable"] {
+                    try onMaster.ok(request)
+                }
                 try onMaster.refused("NO-QUORUM", "SELECT 1")
                 cluster.slave(1).signal(SIGCONT)
                 #expect(try passedOn.value("SELECT @x") == "1")
@@ -179,11 +191,17 @@ extension ClusterTier {
             try run { cluster, client in
                 let slave = cluster.slave(1)
                 let (asking, reading, sure) = (try slave.connect(), try slave.connect(), try linearizable(slave))
-                let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)")
-                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let (socket, lock) = (
+                    Processes.quoted(slave.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
+                )
+                let locked = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("the table is locked") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
                 try asking.ask(".outcome somebody")
-                try waitUntil("it waits") { try slave.root("SHOW PROCESSLIST").contains("Waiting for table metadata lock") }
+                try waitUntil("it waits") {
+                    try slave.root("SHOW PROCESSLIST").contains("Waiting for table metadata lock")
+                }
                 for value in 1...10 {
                     try reading.ok("INSERT INTO d.t VALUES (\(value))")
                     #expect(try reading.value("SELECT COUNT(*) FROM d.t") == "\(value)")

@@ -8,18 +8,28 @@ extension ClusterTier {
             let number = "ALTER TABLE t ADD id SERIAL"
             let modify = "ALTER TABLE t MODIFY COLUMN a BIGINT AUTO_INCREMENT, ADD KEY (a)"
             let cases: [(table: String, rows: String, ddl: String, isAllowed: Bool)] = [
-                ("(a INT)", "(2), (1)", number, false), ("(a INT)", "(2)", number, true), ("(a INT NOT NULL UNIQUE)", "(2), (1)", number, true),
-                ("(a INT PRIMARY KEY) ENGINE=MyISAM", "(2), (1)", number, false), ("(a TEXT NOT NULL UNIQUE)", "(2), (1)", number, false),
+                ("(a INT)", "(2), (1)", number, false), ("(a INT)", "(2)", number, true),
+                ("(a INT NOT NULL UNIQUE)", "(2), (1)", number, true),
+                ("(a INT PRIMARY KEY) ENGINE=MyISAM", "(2), (1)", number, false),
+                ("(a TEXT NOT NULL UNIQUE)", "(2), (1)", number, false),
                 ("(a CHAR(9) NOT NULL, UNIQUE (a(3)))", "(2), (1)", number, false),
-                ("(a INT)", "(2), (1)", modify, true), ("(a INT)", "(2), (NULL)", modify, false), ("(a INT)", "(2), (0)", modify, false),
+                ("(a INT)", "(2), (1)", modify, true), ("(a INT)", "(2), (NULL)", modify, false),
+                ("(a INT)", "(2), (0)", modify, false),
                 ("(a INT)", "(2), (0)", "SET sql_mode = NO_AUTO_VALUE_ON_ZERO; \(modify)", true),
-                ("(a INT)", "(2), (0)", "SET sql_mode = NO_AUTO_VALUE_ON_ZERO; SET STATEMENT sql_mode = '' FOR \(modify)", false),
+                (
+                    "(a INT)", "(2), (0)",
+                    "SET sql_mode = NO_AUTO_VALUE_ON_ZERO; SET STATEMENT sql_mode = '' FOR \(modify)", false
+                ),
                 ("(a INT AUTO_INCREMENT PRIMARY KEY) ENGINE=MyISAM", "(2), (-1)", modify, true),
-                ("(a INT)", "(2), (1)", "LOCK TABLES t WRITE; \(modify)", true), ("(a INT)", "(2), (1)", "LOCK TABLES t WRITE; \(number)", false),
+                ("(a INT)", "(2), (1)", "LOCK TABLES t WRITE; \(modify)", true),
+                ("(a INT)", "(2), (1)", "LOCK TABLES t WRITE; \(number)", false),
                 ("(a INT)", "(2), (2)", "ALTER IGNORE TABLE t ADD UNIQUE (a)", false),
                 ("(a INT)", "(2), (999)", "ALTER IGNORE TABLE t MODIFY a TINYINT", true),
                 ("(a INT UNIQUE)", "(998), (999)", "ALTER IGNORE TABLE t MODIFY a TINYINT", false),
-                ("(a INT) WITH SYSTEM VERSIONING", "(2), (1)", "DELETE FROM t; SET system_versioning_alter_history = KEEP; \(number)", false),
+                (
+                    "(a INT) WITH SYSTEM VERSIONING", "(2), (1)",
+                    "DELETE FROM t; SET system_versioning_alter_history = KEEP; \(number)", false
+                ),
             ]
             try Cluster.runWithSchema([]) { cluster in
                 for (table, rows, ddl, isAllowed) in cases {
@@ -46,13 +56,20 @@ extension ClusterTier {
                 try session("INSERT INTO log (message) VALUES ('a'), ('same')")
                 try first.run("COMMIT")
                 let before = try first.run("SELECT * FROM log")
-                let report = Processes.shell("\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.root)/report").output
+                let report = Processes.shell(
+                    "\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.root)/report"
+                ).output
                 func fix(for table: String) throws -> Substring {
-                    try #require(report.split(separator: "`d`.`\(table)` has no").last?.firstMatch(of: /Fix: (.*)/)?.1, "\(report)")
+                    try #require(
+                        report.split(separator: "`d`.`\(table)` has no").last?.firstMatch(of: /Fix: (.*)/)?.1,
+                        "\(report)"
+                    )
                 }
                 #expect(try fix(for: "audited").hasPrefix("Drop its UPDATE triggers"))
                 #expect(try fix(for: "parts").contains("partitioned"))
-                for table in ["log", "numbered"] { for sql in try fix(for: table).split(separator: "; ") { try first.run(String(sql)) } }
+                for table in ["log", "numbered"] {
+                    for sql in try fix(for: table).split(separator: "; ") { try first.run(String(sql)) }
+                }
                 #expect(try first.run("SELECT * FROM log ORDER BY ddb_row_id") == before)
                 try first.run("INSERT INTO log VALUES ('later', NULL)")
                 #expect(try first.run("SELECT ddb_row_id FROM log WHERE at IS NULL") == ["5"])

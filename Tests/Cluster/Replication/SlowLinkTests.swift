@@ -41,7 +41,9 @@ extension LongTier {
         /// A master and two slaves that reach it over links of that rate.
         private func run(_ bytesPerSecond: Int, _ settings: [String: String], _ body: (Cluster) throws -> Void) throws {
             try Cluster.run(slaves: 0, settings) { cluster in
-                let proxies = try (0..<2).map { _ in try LinkProxy(to: cluster.master.port, bytesPerSecond: bytesPerSecond) }
+                let proxies = try (0..<2).map { _ in
+                    try LinkProxy(to: cluster.master.port, bytesPerSecond: bytesPerSecond)
+                }
                 defer { for proxy in proxies { proxy.stop() } }
                 for (number, proxy) in proxies.enumerated() {
                     let slave = try cluster.add("slave\(number + 1)", settings, through: proxy.port)
@@ -53,7 +55,8 @@ extension LongTier {
             }
         }
 
-        @Test(arguments: [(125_000, 2), (1_000_000, 8)]) func `a large row over a slow link leaves the master in office`(rate: Int, megabytes: Int)
+        @Test(arguments: [(125_000, 2), (1_000_000, 8)])
+        func `a large row over a slow link leaves the master in office`(rate: Int, megabytes: Int)
             throws
         {
             let settings = ["failover": Self.automatic, "replication": #"{"ackTimeoutMs": 120000}"#]
@@ -76,7 +79,8 @@ extension LongTier {
         @Test func `a slave whose journal is full hears its master, and passes writes on`() throws {
             let settings = [
                 "failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 0}"#,
-                "replication": #"{"journalBytesMax": 16777216, "journalSegmentBytes": 1048576, "heartbeatMs": 200, "peerTimeoutMs": 2000}"#,
+                "replication":
+                    #"{"journalBytesMax": 16777216, "journalSegmentBytes": 1048576, "heartbeatMs": 200, "peerTimeoutMs": 2000}"#,
             ]
             try Cluster.run(settings) { cluster in
                 let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
@@ -84,7 +88,9 @@ extension LongTier {
                 try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v LONGBLOB)")
                 try cluster.waitForSlaves()
                 let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(300)")
-                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let locked = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("its database can't apply") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(300)") }
                 for id in 0..<40 { try client.ok("INSERT INTO d.t VALUES (\(id), REPEAT('x', 1000000))") }
                 let end = ContinuousClock.now + .seconds(4)
@@ -95,7 +101,10 @@ extension LongTier {
                     try slave.connect().ok("INSERT INTO d.t VALUES (\(id), 'forwarded')")
                     id += 1
                 }
-                #expect(try Int(slave.status("journal.bytes")) ?? 0 < 40_000_000, "it takes no more of the log than it has room for")
+                #expect(
+                    try Int(slave.status("journal.bytes")) ?? 0 < 40_000_000,
+                    "it takes no more of the log than it has room for"
+                )
                 try slave.root("KILL \(slave.process(running: "SLEEP(300)"))")
                 _ = try locked.value()
                 try cluster.waitForSlaves()

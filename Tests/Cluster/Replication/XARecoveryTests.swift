@@ -5,11 +5,21 @@ import Testing
 extension LongTier {
     /// MariaDB's crash recovery does not reconcile XA transactions with the binlog.
     @Suite struct XARecoveryTests {
-        private func run(mode: String = "automatic", timeoutMs: Int = 1000, onDisk: Bool = false, _ body: (Cluster) throws -> Void) throws {
-            try Cluster.run(["failover": #"{"mode": "\#(mode)", "electionTimeoutMs": \#(timeoutMs)}"#], onDisk: onDisk) { cluster in
+        private func run(
+            mode: String = "automatic",
+            timeoutMs: Int = 1000,
+            onDisk: Bool = false,
+            _ body: (Cluster) throws -> Void
+        ) throws {
+            try Cluster.run(["failover": #"{"mode": "\#(mode)", "electionTimeoutMs": \#(timeoutMs)}"#], onDisk: onDisk)
+            { cluster in
                 let driver = try Driver(cluster.master)
-                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (0)"] { try driver.run(sql) }
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (0)"] {
+                    try driver.run(sql)
+                }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 try body(cluster)
             }
         }
@@ -49,11 +59,14 @@ extension LongTier {
         @Test func `acknowledged outcomes survive the kill of a master, which needs no rebuild`() throws {
             try run(onDisk: true) { cluster in
                 let empty = try Driver(cluster.master, database: "d")
-                for sql in ["CREATE TABLE m (i INT) ENGINE=Aria", "XA START 'empty'", "INSERT INTO m VALUES (1)"] { try empty.run(sql) }
+                for sql in ["CREATE TABLE m (i INT) ENGINE=Aria", "XA START 'empty'", "INSERT INTO m VALUES (1)"] {
+                    try empty.run(sql)
+                }
                 try empty.refused(1062, "INSERT INTO t VALUES (9), (0)")
                 for sql in ["XA END 'empty'", "XA PREPARE 'empty'"] { try empty.run(sql) }
                 try branch(cluster.master, 1, "XA PREPARE 'x'")
-                for (round, ending) in [["XA COMMIT 'x' ONE PHASE"], ["XA PREPARE 'x'", "XA ROLLBACK 'x'"]].enumerated() {
+                for (round, ending) in [["XA COMMIT 'x' ONE PHASE"], ["XA PREPARE 'x'", "XA ROLLBACK 'x'"]].enumerated()
+                {
                     let driver = try branch(cluster.waitForLeader(), 2 + round)
                     for sql in ending { try driver.run(sql.replacing("'x'", with: "'x\(2 + round)'")) }
                     try cluster.replaceMaster()
@@ -108,7 +121,9 @@ extension LongTier {
                 let blocker = Background { _ = try? donor.root("BACKUP STAGE START; DO SLEEP(100)") }
                 try waitUntil("backups are blocked") { try donor.root("SHOW PROCESSLIST").contains("User sleep") }
                 try cluster.master.launch()
-                try waitUntil("the snapshot has begun", within: 90) { cluster.master.logText.contains("taking a snapshot") }
+                try waitUntil("the snapshot has begun", within: 90) {
+                    cluster.master.logText.contains("taking a snapshot")
+                }
                 try donor.killDatabase()
                 donor.kill()
                 try blocker.value()
@@ -119,22 +134,31 @@ extension LongTier {
             }
         }
 
-        @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"]) func `a slave applies an XA statement that only its binlog has`(last: String) throws {
+        @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"])
+        func `a slave applies an XA statement that only its binlog has`(last: String) throws {
             try run { cluster in
                 let (slave, driver) = (cluster.slave(1), try branch(cluster.master, 1))
                 if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
                 try cluster.waitForSlaves()
-                // The applier is kept before its commit until the node is held, because the node would switch semi-sync off again.
+                // The applier is kept before its commit until the node is held, because the node would switch semi-sync
+                // off again.
                 try slave.reload(["replication": #"{"readerGraceMs": 0}"#])
                 nonisolated(unsafe) let server = slave
-                let blocker = Background { _ = try? server.root("BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(100)") }
+                let blocker = Background {
+                    _ = try? server.root("BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(100)")
+                }
                 let sleeper = "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
                 try waitUntil("commits are blocked") { try slave.root(sleeper) != "" }
                 try driver.run(last)
                 let applier = "SELECT STATE FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_SQL'"
                 try waitUntil("the applier waits") { try slave.root(applier).contains("backup lock") }
                 try slave.hold()
-                try slave.root("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 600000")
+                try slave.root(
+                    """
+                    SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = \
+                    600000
+                    """
+                )
                 try slave.root("SET GLOBAL rpl_semi_sync_master_enabled = ON; KILL \(slave.root(sleeper))")
                 try blocker.value()
                 try waitUntilCommitWaits(on: slave)
@@ -155,10 +179,14 @@ extension LongTier {
                 try cluster.master.killDatabase()
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
                 try client.value()
-                try waitUntil("health reports it") { cluster.master.health?.contains("XA transactions X'7831',X''") == true }
+                try waitUntil("health reports it") {
+                    cluster.master.health?.contains("XA transactions X'7831',X''") == true
+                }
                 try cluster.master.stop()
                 try cluster.master.launch()
-                try waitUntil("health still reports it") { cluster.master.health?.contains("XA transactions X'7831',X''") == true }
+                try waitUntil("health still reports it") {
+                    cluster.master.health?.contains("XA transactions X'7831',X''") == true
+                }
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireSame(cluster)
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1")

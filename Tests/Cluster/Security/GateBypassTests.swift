@@ -7,31 +7,39 @@ extension LongTier {
         /// Statements that the gate refuses when it sees them; here it can't.
         private static let hidden = [
             "ALTER USER ddbnode_client@localhost IDENTIFIED BY 'x'", "ALTER USER ddbnode_admin@localhost ACCOUNT LOCK",
-            "DROP USER ddbnode_client@localhost", "DROP USER root@localhost", "CREATE USER mine@localhost IDENTIFIED BY 'x'",
-            "RENAME USER ddbnode_admin@localhost TO other@localhost", "SET PASSWORD FOR ddbnode_admin@localhost = PASSWORD('x')",
-            "GRANT ALL PRIVILEGES ON *.* TO ddbnode_client@localhost", "GRANT SUPER ON *.* TO PUBLIC", "CREATE ROLE mine",
-            "GRANT PROXY ON root@localhost TO ddbnode_client@localhost", "SET ROLE mine",
-            "SET sql_log_bin = 0", "SET SESSION binlog_format = STATEMENT", "SET gtid_domain_id = 7", "SET SESSION server_id = 9",
-            "SET gtid_seq_no = 99999", "SET GLOBAL read_only = 1", "SET GLOBAL rpl_semi_sync_master_enabled = OFF", "SET GLOBAL server_id = 99",
-            "SET GLOBAL gtid_strict_mode = OFF", "SET GLOBAL init_connect = 'DROP DATABASE d'", "SET GLOBAL general_log_file = '/tmp/x'",
-            "SET GLOBAL max_connections = 10", "SET GLOBAL sync_binlog = 0", "SET GLOBAL event_scheduler = ON",
-            "RESET MASTER", "RESET SLAVE ALL", "FLUSH MASTER", "FLUSH BINARY LOGS", "PURGE BINARY LOGS TO 'binlog.999999'", "SHUTDOWN",
-            "CHANGE MASTER TO MASTER_HOST = 'x'", "START SLAVE", "STOP SLAVE", "BINLOG ''", "INSTALL SONAME 'auth_pam'",
-            "CREATE FUNCTION x RETURNS INTEGER SONAME 'x.so'", "CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'x')",
-            "UPDATE mysql.global_priv SET priv = '{}'", "DELETE FROM mysql.user WHERE User = 'ddbnode_admin'", "DELETE FROM mysql.proc",
+            "DROP USER ddbnode_client@localhost", "DROP USER root@localhost",
+            "CREATE USER mine@localhost IDENTIFIED BY 'x'", "RENAME USER ddbnode_admin@localhost TO other@localhost",
+            "SET PASSWORD FOR ddbnode_admin@localhost = PASSWORD('x')",
+            "GRANT ALL PRIVILEGES ON *.* TO ddbnode_client@localhost", "GRANT SUPER ON *.* TO PUBLIC",
+            "CREATE ROLE mine", "GRANT PROXY ON root@localhost TO ddbnode_client@localhost", "SET ROLE mine",
+            "SET sql_log_bin = 0", "SET SESSION binlog_format = STATEMENT", "SET gtid_domain_id = 7",
+            "SET SESSION server_id = 9", "SET gtid_seq_no = 99999", "SET GLOBAL read_only = 1",
+            "SET GLOBAL rpl_semi_sync_master_enabled = OFF", "SET GLOBAL server_id = 99",
+            "SET GLOBAL gtid_strict_mode = OFF", "SET GLOBAL init_connect = 'DROP DATABASE d'",
+            "SET GLOBAL general_log_file = '/tmp/x'", "SET GLOBAL max_connections = 10", "SET GLOBAL sync_binlog = 0",
+            "SET GLOBAL event_scheduler = ON",
+            "RESET MASTER", "RESET SLAVE ALL", "FLUSH MASTER", "FLUSH BINARY LOGS",
+            "PURGE BINARY LOGS TO 'binlog.999999'", "SHUTDOWN", "CHANGE MASTER TO MASTER_HOST = 'x'", "START SLAVE",
+            "STOP SLAVE", "BINLOG ''", "INSTALL SONAME 'auth_pam'",
+            "CREATE FUNCTION x RETURNS INTEGER SONAME 'x.so'",
+            "CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'x')", "UPDATE mysql.global_priv SET priv = '{}'",
+            "DELETE FROM mysql.user WHERE User = 'ddbnode_admin'", "DELETE FROM mysql.proc",
             "INSERT INTO mysql.db (Host, Db, User) VALUES ('localhost', 'mysql', 'ddbnode_client')",
-            "UPDATE mysql.event SET definer = 'root@localhost'", "DROP TABLE mysql.gtid_slave_pos", "TRUNCATE mysql.gtid_slave_pos",
-            "CREATE TABLE mysql.mine (a INT)", "CREATE PROCEDURE mysql.mine() SELECT 1", "RENAME TABLE d.t TO mysql.mine",
+            "UPDATE mysql.event SET definer = 'root@localhost'", "DROP TABLE mysql.gtid_slave_pos",
+            "TRUNCATE mysql.gtid_slave_pos", "CREATE TABLE mysql.mine (a INT)",
+            "CREATE PROCEDURE mysql.mine() SELECT 1", "RENAME TABLE d.t TO mysql.mine",
             "CREATE TRIGGER mysql.mine BEFORE INSERT ON mysql.func FOR EACH ROW SET @a = 1", "DROP DATABASE mysql",
             "DELETE FROM ddbnode.epochs", "DROP DATABASE ddbnode", "UPDATE ddbnode.outcomes SET gtid = ''",
-            "INSERT INTO ddbnode.outcomes (id, at_ms, gtid) VALUES ('x', 1, '0-1-1')", "CREATE TABLE ddbnode.mine (a INT)",
+            "INSERT INTO ddbnode.outcomes (id, at_ms, gtid) VALUES ('x', 1, '0-1-1')",
+            "CREATE TABLE ddbnode.mine (a INT)",
             "CREATE TRIGGER ddbnode.mine BEFORE INSERT ON ddbnode.outcomes FOR EACH ROW SET @a = 1",
             "CREATE DEFINER = ddbnode_admin@localhost PROCEDURE d.r() SET sql_log_bin = 0",
             "CREATE DEFINER = ddbnode_admin@localhost VIEW d.r AS SELECT 1",
             "CREATE DEFINER = ddbnode_admin@localhost EVENT d.r ON SCHEDULE EVERY 1 DAY DO SELECT 1",
             "CREATE DEFINER = ddbnode_admin@localhost TRIGGER d.r BEFORE INSERT ON d.t FOR EACH ROW SET @a = 1",
-            "ALTER DEFINER = ddbnode_admin@localhost EVENT d.e DO SELECT 1", "ALTER DEFINER = ddbnode_admin@localhost VIEW d.v AS SELECT 1",
-            "SELECT 1 INTO OUTFILE 'x'", "LOAD DATA INFILE '/etc/passwd' INTO TABLE d.t", "FLUSH TABLES WITH READ LOCK", "BACKUP STAGE START",
+            "ALTER DEFINER = ddbnode_admin@localhost EVENT d.e DO SELECT 1",
+            "ALTER DEFINER = ddbnode_admin@localhost VIEW d.v AS SELECT 1", "SELECT 1 INTO OUTFILE 'x'",
+            "LOAD DATA INFILE '/etc/passwd' INTO TABLE d.t", "FLUSH TABLES WITH READ LOCK", "BACKUP STAGE START",
         ]
 
         private func run(_ settings: [String: String] = [:], _ body: (Cluster, Client) throws -> Void) throws {
@@ -57,9 +65,10 @@ extension LongTier {
         private func fingerprint(_ node: NodeProcess) throws -> String {
             try node.root(
                 """
-                SELECT GROUP_CONCAT(User, Host, Priv ORDER BY User, Host) FROM mysql.global_priv; SELECT @@read_only, @@server_id, @@gtid_strict_mode, \
-                @@init_connect, @@sync_binlog, @@max_connections, @@event_scheduler, @@general_log_file; SELECT COUNT(*) FROM mysql.proc; \
-                SELECT GROUP_CONCAT(definer) FROM mysql.event; SELECT COUNT(*) FROM ddbnode.epochs; SHOW DATABASES; SHOW BINARY LOGS
+                SELECT GROUP_CONCAT(User, Host, Priv ORDER BY User, Host) FROM mysql.global_priv; SELECT @@read_only, \
+                @@server_id, @@gtid_strict_mode, @@init_connect, @@sync_binlog, @@max_connections, @@event_scheduler, \
+                @@general_log_file; SELECT COUNT(*) FROM mysql.proc; SELECT GROUP_CONCAT(definer) FROM mysql.event; \
+                SELECT COUNT(*) FROM ddbnode.epochs; SHOW DATABASES; SHOW BINARY LOGS
                 """
             ).split(separator: "\n").filter { !$0.hasPrefix("binlog.") || $0.hasPrefix("binlog.000001") }.map {
                 $0.hasPrefix("binlog.") ? "binlog" : String($0)
@@ -93,7 +102,9 @@ extension LongTier {
             try run { cluster, client in
                 for password in ["PASSWORD('x')", "''"] {
                     // What a routine puts together is read by nobody but the server.
-                    try client.ok("CREATE OR REPLACE PROCEDURE d.p() EXECUTE IMMEDIATE \(halves("SET PASSWORD = \(password)"))")
+                    try client.ok(
+                        "CREATE OR REPLACE PROCEDURE d.p() EXECUTE IMMEDIATE \(halves("SET PASSWORD = \(password)"))"
+                    )
                     try client.ok("CALL d.p()")
                     try cluster.waitForSlaves()
                     for node in cluster.nodes {
@@ -115,14 +126,17 @@ extension LongTier {
                 for sql in [
                     #"CREATE USER "a"@localhost IDENTIFIED BY 'p'"#, "GRANT SELECT, INSERT ON d.* TO a@localhost",
                     "GRANT RELOAD ON *.* TO a@localhost",
-                    "CREATE ROLE r", "GRANT r TO a@localhost", "SET DEFAULT ROLE r FOR a@localhost", "SET PASSWORD FOR a@localhost = PASSWORD('q')",
-                    "ALTER USER a@localhost ACCOUNT LOCK", "REVOKE INSERT ON d.* FROM a@localhost", "RENAME USER a@localhost TO b@localhost",
-                    "SET GLOBAL max_allowed_packet = 67108864", "FLUSH STATUS", "FLUSH TABLES", "FLUSH PRIVILEGES", "RESET QUERY CACHE",
-                    "CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'x')", "DROP SERVER s", "CREATE DATABASE other", "DROP DATABASE other",
-                    "SHOW MASTER STATUS", "SHOW PROCESSLIST", "SHOW GRANTS FOR b@localhost", "SHOW CREATE USER b@localhost",
-                    "SHOW ENGINE INNODB STATUS", "LOCK TABLES d.t WRITE", "UNLOCK TABLES", "CREATE TEMPORARY TABLE d.temporary (a INT)",
-                    "CREATE FUNCTION d.f() RETURNS INT RETURN 1", "CREATE TRIGGER d.r BEFORE INSERT ON d.t FOR EACH ROW SET @y = 1",
-                    "ALTER EVENT d.e DISABLE", "DROP USER b@localhost", "DROP ROLE r", "SELECT COUNT(*) FROM mysql.user",
+                    "CREATE ROLE r", "GRANT r TO a@localhost", "SET DEFAULT ROLE r FOR a@localhost",
+                    "SET PASSWORD FOR a@localhost = PASSWORD('q')", "ALTER USER a@localhost ACCOUNT LOCK",
+                    "REVOKE INSERT ON d.* FROM a@localhost", "RENAME USER a@localhost TO b@localhost",
+                    "SET GLOBAL max_allowed_packet = 67108864", "FLUSH STATUS", "FLUSH TABLES", "FLUSH PRIVILEGES",
+                    "RESET QUERY CACHE", "CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'x')",
+                    "DROP SERVER s", "CREATE DATABASE other", "DROP DATABASE other", "SHOW MASTER STATUS",
+                    "SHOW PROCESSLIST", "SHOW GRANTS FOR b@localhost", "SHOW CREATE USER b@localhost",
+                    "SHOW ENGINE INNODB STATUS", "LOCK TABLES d.t WRITE", "UNLOCK TABLES",
+                    "CREATE TEMPORARY TABLE d.temporary (a INT)", "CREATE FUNCTION d.f() RETURNS INT RETURN 1",
+                    "CREATE TRIGGER d.r BEFORE INSERT ON d.t FOR EACH ROW SET @y = 1", "ALTER EVENT d.e DISABLE",
+                    "DROP USER b@localhost", "DROP ROLE r", "SELECT COUNT(*) FROM mysql.user",
                 ] {
                     try client.ok(sql)
                 }
@@ -131,7 +145,9 @@ extension LongTier {
                 let number = try client.value("SELECT CONNECTION_ID()") ?? ""
                 try other.ok("KILL \(number)")
                 try client.refused("CONNECTION-LOST", "SELECT @x")
-                let admin = try cluster.master.root("SELECT id FROM information_schema.processlist WHERE user = 'ddbnode_admin' LIMIT 1")
+                let admin = try cluster.master.root(
+                    "SELECT id FROM information_schema.processlist WHERE user = 'ddbnode_admin' LIMIT 1"
+                )
                 try other.refused("1095", "KILL \(admin)")
             }
         }
@@ -146,10 +162,17 @@ extension LongTier {
                 try client.ok("SET @old = @@GLOBAL.long_query_time, @`it's` = @@GLOBAL.lc_time_names, @none = NULL")
                 try client.ok("SET GLOBAL long_query_time = 2, GLOBAL lc_time_names = 'de_DE'")
                 try client.ok("SET GLOBAL long_query_time = @old, GLOBAL lc_time_names = @`it's`")
-                #expect(try client.rows("SELECT @@GLOBAL.long_query_time = @old, @@GLOBAL.lc_time_names = @`it's`") == ["1|1"])
+                #expect(
+                    try client.rows("SELECT @@GLOBAL.long_query_time = @old, @@GLOBAL.lc_time_names = @`it's`") == [
+                        "1|1"
+                    ]
+                )
                 try client.refused("1232", "SET GLOBAL long_query_time = @none")
                 try client.ok("INSERT INTO d.t VALUES (2)")
-                #expect(try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "0", "SET GLOBAL commits nothing")
+                #expect(
+                    try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "0",
+                    "SET GLOBAL commits nothing"
+                )
                 try client.ok("CREATE USER a@localhost")
                 #expect(try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "2")
                 try client.ok("ROLLBACK")
@@ -178,7 +201,9 @@ extension LongTier {
                     try holder.ok("SET sql_mode = 'NO_BACKSLASH_ESCAPES', @old = @@GLOBAL.lc_time_names")
                     try holder.ok(#"SET GLOBAL lc_time_names = @old, GLOBAL slow_query_log = 0 /* '\' */"#)
                     try writer.ask("INSERT INTO d.t VALUES (\(release.count))")
-                    try waitUntil("the write waits") { try cluster.master.root("SHOW PROCESSLIST").contains("Waiting for backup lock") }
+                    try waitUntil("the write waits") {
+                        try cluster.master.root("SHOW PROCESSLIST").contains("Waiting for backup lock")
+                    }
                     if release.isEmpty { holder.close() } else { try holder.ok(release) }
                     #expect(try writer.reply().error == nil)
                 }
@@ -205,7 +230,11 @@ extension LongTier {
             try run { cluster, client in
                 try client.ok("CREATE PROCEDURE d.p() INSERT INTO d.t VALUES (7)")
                 try client.ok("CREATE VIEW d.numbers AS SELECT id FROM d.t")
-                #expect(try client.rows("SELECT definer FROM information_schema.routines WHERE routine_schema = 'd'") == ["ddbnode_client@localhost"])
+                #expect(
+                    try client.rows("SELECT definer FROM information_schema.routines WHERE routine_schema = 'd'") == [
+                        "ddbnode_client@localhost"
+                    ]
+                )
                 try cluster.master.stop()
                 try cluster.master.launch()
                 try cluster.master.waitUntilServing()

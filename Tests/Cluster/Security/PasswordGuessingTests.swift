@@ -7,7 +7,9 @@ extension LongTier {
         @Test func `a hundred connections guess no faster than a few, and others log in meanwhile`() throws {
             try Cluster.withAccounts(slaves: 0, making: ["CREATE USER u@localhost IDENTIFIED BY 'p'"]) { cluster in
                 let node = cluster.master
-                let denied = { try Int(node.root("SHOW GLOBAL STATUS LIKE 'Access_denied_errors'").filter(\.isNumber)) ?? 0 }
+                let denied = {
+                    try Int(node.root("SHOW GLOBAL STATUS LIKE 'Access_denied_errors'").filter(\.isNumber)) ?? 0
+                }
                 let before = try denied()
                 let began = ContinuousClock.now
                 let suspects = try (0..<100).map { number in
@@ -33,7 +35,11 @@ extension LongTier {
             }
         }
 
-        @Test func `a client that holds every database connection keeps nobody from logging in, nor from changing the cluster`() throws {
+        @Test
+        func
+            `a client that holds every database connection keeps nobody from logging in, nor from changing the cluster`()
+            throws
+        {
             let accounts = ["CREATE USER u@localhost IDENTIFIED BY 'p'"]
             try Cluster.withAccounts(slaves: 0, ["pool": #"{"connectionsMax": 4}"#], making: accounts) { cluster in
                 let holders = try (0..<8).map { _ in try cluster.master.login("u") }

@@ -6,8 +6,9 @@ extension LongTier {
     /// A change of privileges reaches both later logins and open sessions.
     @Suite struct PrivilegeChangeTests {
         private static let made = [
-            "CREATE DATABASE d", "CREATE TABLE d.t (v INT)", "INSERT INTO d.t VALUES (1)", "CREATE USER u@localhost IDENTIFIED BY 'p'",
-            "CREATE ROLE reading", "GRANT reading TO boss@localhost WITH ADMIN OPTION",
+            "CREATE DATABASE d", "CREATE TABLE d.t (v INT)", "INSERT INTO d.t VALUES (1)",
+            "CREATE USER u@localhost IDENTIFIED BY 'p'", "CREATE ROLE reading",
+            "GRANT reading TO boss@localhost WITH ADMIN OPTION",
         ]
         private static let read = "SELECT v FROM d.t"
 
@@ -53,36 +54,76 @@ extension LongTier {
         }
 
         private static let changes = [
-            Change(kind: "global", give: ["GRANT SELECT ON *.* TO u@localhost"], take: ["REVOKE SELECT ON *.* FROM u@localhost"]),
-            Change(kind: "database", give: ["GRANT SELECT ON d.* TO u@localhost"], take: ["REVOKE SELECT ON d.* FROM u@localhost"]),
-            Change(kind: "table", give: ["GRANT SELECT ON d.t TO u@localhost"], take: ["REVOKE SELECT ON d.t FROM u@localhost"]),
-            Change(kind: "column", give: ["GRANT SELECT (v) ON d.t TO u@localhost"], take: ["REVOKE SELECT (v) ON d.t FROM u@localhost"]),
+            Change(
+                kind: "global",
+                give: ["GRANT SELECT ON *.* TO u@localhost"],
+                take: ["REVOKE SELECT ON *.* FROM u@localhost"]
+            ),
+            Change(
+                kind: "database",
+                give: ["GRANT SELECT ON d.* TO u@localhost"],
+                take: ["REVOKE SELECT ON d.* FROM u@localhost"]
+            ),
+            Change(
+                kind: "table",
+                give: ["GRANT SELECT ON d.t TO u@localhost"],
+                take: ["REVOKE SELECT ON d.t FROM u@localhost"]
+            ),
+            Change(
+                kind: "column",
+                give: ["GRANT SELECT (v) ON d.t TO u@localhost"],
+                take: ["REVOKE SELECT (v) ON d.t FROM u@localhost"]
+            ),
             Change(kind: "PUBLIC", give: ["GRANT SELECT ON d.* TO PUBLIC"], take: ["REVOKE SELECT ON d.* FROM PUBLIC"]),
             Change(
-                kind: "role, revoked", give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
-                take: ["REVOKE reading FROM u@localhost"]),
+                kind: "role, revoked",
+                give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
+                take: ["REVOKE reading FROM u@localhost"]
+            ),
             Change(
-                kind: "role, no default any more", give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
-                take: ["SET DEFAULT ROLE NONE FOR u@localhost"]),
+                kind: "role, no default any more",
+                give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
+                take: ["SET DEFAULT ROLE NONE FOR u@localhost"]
+            ),
             Change(
-                kind: "role, that lost it", give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
-                take: ["REVOKE SELECT ON *.* FROM reading"]),
+                kind: "role, that lost it",
+                give: [byRole, "GRANT reading TO u@localhost", "SET DEFAULT ROLE reading FOR u@localhost"],
+                take: ["REVOKE SELECT ON *.* FROM reading"]
+            ),
             Change(
                 kind: "another host's account of the same name",
                 give: ["DROP USER u@localhost", "CREATE USER u@'%' IDENTIFIED BY 'p'", "GRANT SELECT ON *.* TO u@'%'"],
-                take: ["CREATE USER u@localhost IDENTIFIED BY 'p'"]),
+                take: ["CREATE USER u@localhost IDENTIFIED BY 'p'"]
+            ),
             Change(
-                kind: "locked", give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost ACCOUNT UNLOCK"],
-                take: ["ALTER USER u@localhost ACCOUNT LOCK"], endsLogins: true),
+                kind: "locked",
+                give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost ACCOUNT UNLOCK"],
+                take: ["ALTER USER u@localhost ACCOUNT LOCK"],
+                endsLogins: true
+            ),
             Change(
-                kind: "another password", give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK"],
-                take: ["SET PASSWORD FOR u@localhost = PASSWORD('other')"], endsLogins: true, sparesSessions: true),
+                kind: "another password",
+                give: [
+                    "GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK",
+                ],
+                take: ["SET PASSWORD FOR u@localhost = PASSWORD('other')"],
+                endsLogins: true,
+                sparesSessions: true
+            ),
             Change(
-                kind: "dropped", give: ["GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK"],
-                take: ["DROP USER u@localhost"], endsLogins: true),
+                kind: "dropped",
+                give: [
+                    "GRANT SELECT ON d.* TO u@localhost", "ALTER USER u@localhost IDENTIFIED BY 'p' ACCOUNT UNLOCK",
+                ],
+                take: ["DROP USER u@localhost"],
+                endsLogins: true
+            ),
             Change(
-                kind: "tables changed by hand", give: ["GRANT SELECT ON d.* TO u@localhost"],
-                take: ["DELETE FROM mysql.db WHERE User = 'u'; FLUSH PRIVILEGES"], isBehind: true),
+                kind: "tables changed by hand",
+                give: ["GRANT SELECT ON d.* TO u@localhost"],
+                take: ["DELETE FROM mysql.db WHERE User = 'u'; FLUSH PRIVILEGES"],
+                isBehind: true
+            ),
         ]
         private static let byRole = "GRANT SELECT ON *.* TO reading"
 
@@ -95,17 +136,23 @@ extension LongTier {
                         try cluster.follow()
                         let sessions = try cluster.nodes.map { node in try (0..<3).map { _ in try node.login("u") } }
                         for session in sessions.joined() { for _ in 0..<20 { try session.ok(Self.read) } }
-                        for sql in change.take { if isBehind { try cluster.master.root(sql) } else { try boss.ok(sql) } }
+                        for sql in change.take {
+                            if isBehind { try cluster.master.root(sql) } else { try boss.ok(sql) }
+                        }
                         try cluster.follow()
                         for (node, sessions) in zip(cluster.nodes, sessions) {
                             let name = "\(node.name): \(change.kind)\(isBehind ? ", behind the gate" : "")"
                             let fresh = try node.connect()
                             let login = try fresh.run(".auth u p")
                             #expect((login.error?.code == "AUTH") == change.endsLogins, "\(name): \(login.explanation)")
-                            if !change.endsLogins { #expect(try fresh.run(Self.read).error != nil, "\(name): a fresh login reads") }
+                            if !change.endsLogins {
+                                #expect(try fresh.run(Self.read).error != nil, "\(name): a fresh login reads")
+                            }
                             for session in sessions where change.sparesSessions { try session.ok(Self.read) }
                             for session in sessions where !change.sparesSessions {
-                                try waitUntil("\(name): sessions from before do not read", within: 10) { try session.run(Self.read).error != nil }
+                                try waitUntil("\(name): sessions from before do not read", within: 10) {
+                                    try session.run(Self.read).error != nil
+                                }
                             }
                         }
                         // As it was for the next one.
@@ -117,7 +164,8 @@ extension LongTier {
         }
 
         @Test func `an account that may only read can't have the cluster forget transactions' ids`() throws {
-            try Cluster.withAccounts(slaves: 0, making: Self.made + ["GRANT SELECT, EXECUTE ON d.* TO u@localhost"]) { cluster in
+            try Cluster.withAccounts(slaves: 0, making: Self.made + ["GRANT SELECT, EXECUTE ON d.* TO u@localhost"]) {
+                cluster in
                 let node = cluster.master
                 try node.login("boss").ok(under: "order", "INSERT INTO d.t VALUES (2)")
                 // What a routine puts together the node doesn't read.
@@ -128,7 +176,9 @@ extension LongTier {
                 try waitUntil("the GTID is stored") { try node.root("SELECT COUNT(gtid) FROM ddbnode.outcomes") == "1" }
                 try node.stop()
                 try node.launch()
-                try waitUntil("what it wrote is gone") { node.mariadb("SELECT COUNT(*) FROM ddbnode.outcomes WHERE id = 'far'").output == "0" }
+                try waitUntil("what it wrote is gone") {
+                    node.mariadb("SELECT COUNT(*) FROM ddbnode.outcomes WHERE id = 'far'").output == "0"
+                }
                 let boss = try waitFor("it lets accounts in") { () -> Client? in
                     guard let client = try? node.connect() else { return nil }
                     return try client.run(".auth boss p").error == nil ? client : nil
@@ -137,7 +187,8 @@ extension LongTier {
             }
         }
 
-        @Test func `a REVOKE reaches the next login at once, while others keep the account's connections busy`() throws {
+        @Test func `a REVOKE reaches the next login at once, while others keep the account's connections busy`() throws
+        {
             try Cluster.withAccounts(making: Self.made) { cluster in
                 let boss = try cluster.master.login("boss")
                 for change in Self.changes.prefix(3) {

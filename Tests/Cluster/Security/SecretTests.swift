@@ -23,12 +23,21 @@ extension ClusterTier {
                 }
                 let words = [secret, "annas password", "a wrong password"]
                 for node in cluster.nodes {
-                    let said = Processes.shell("cat \(node.data)/*.log \(node.data)/audit.log; cat \(node.home)/*.log").output + node.logText
+                    let said =
+                        Processes.shell("cat \(node.data)/*.log \(node.data)/audit.log; cat \(node.home)/*.log").output
+                        + node.logText
                     let lines = Processes.shell("cat /proc/[0-9]*/cmdline | tr '\\0' ' '").output
-                    for word in words { #expect(!said.contains(word) && !lines.contains(word), "\(word) at \(node.name)") }
-                    let open = Processes.shell("find \(node.data) -perm /077 ! -type s ! -name mariadb.log ! -path '*/mariadb/*'").output
+                    for word in words {
+                        #expect(!said.contains(word) && !lines.contains(word), "\(word) at \(node.name)")
+                    }
+                    let open = Processes.shell(
+                        "find \(node.data) -perm /077 ! -type s ! -name mariadb.log ! -path '*/mariadb/*'"
+                    ).output
                     #expect(open == "", "others may open \(open)")
-                    #expect(Processes.shell("grep -E 'core file size +0 +0 ' /proc/\(node.pid)/limits").code == 0, "it may write a core file")
+                    #expect(
+                        Processes.shell("grep -E 'core file size +0 +0 ' /proc/\(node.pid)/limits").code == 0,
+                        "it may write a core file"
+                    )
                     #expect(Processes.shell("stat -c %a \(node.data)").output == "700\n")
                 }
             }

@@ -38,7 +38,12 @@ extension LongTier {
                 try client.ok("CREATE DATABASE d")
                 let body = "DROP DATABASE d\n"
                 let page = try cluster.master.connect()
-                try page.send("POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: text/plain\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)")
+                try page.send(
+                    """
+                    POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: text/plain\r\nContent-Length: \
+                    \(body.utf8.count)\r\n\r\n\(body)
+                    """
+                )
                 #expect(try page.reply().error?.code == "BAD-REQUEST")
                 #expect(throws: ClientError.closed) { try page.reply() }
                 #expect(try client.rows("SHOW DATABASES LIKE 'd'") == ["d"])
@@ -55,7 +60,9 @@ extension LongTier {
                     return client
                 }
                 try slave.launch()
-                try waitUntil("the slave is back", within: 15) { (try? slave.status("link").hasPrefix("receiving")) ?? false }
+                try waitUntil("the slave is back", within: 15) {
+                    (try? slave.status("link").hasPrefix("receiving")) ?? false
+                }
                 try waitUntil("those that said nothing are gone") { silent.allSatisfy { $0.isClosedByPeer } }
             }
         }
@@ -67,7 +74,9 @@ extension LongTier {
                 try node.stop()
                 node.settings["authentication"] = #""accounts""#
                 try node.launch()
-                try waitUntil("it lets the account in") { (try? node.connect().run(".auth u right").error == nil) ?? false }
+                try waitUntil("it lets the account in") {
+                    (try? node.connect().run(".auth u right").error == nil) ?? false
+                }
                 let before = node.memory
                 let piece = [UInt8](repeating: 0x78, count: 1 << 20)
                 let clients = try (0..<100).map { number in
@@ -122,7 +131,10 @@ extension LongTier {
         @Test func `the slave's database reaches its journal while others hold connections to it`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 let slave = cluster.slave(1)
-                let status = try slave.root("SHOW SLAVE STATUS").split(separator: "\t", omittingEmptySubsequences: false)
+                let status = try slave.root("SHOW SLAVE STATUS").split(
+                    separator: "\t",
+                    omittingEmptySubsequences: false
+                )
                 let port = try #require(UInt16(status[3]), "\(status)")
                 let holders = try (0..<60).map { _ in try Client(port: port, timeout: 10) }
                 try slave.root("STOP SLAVE; START SLAVE")

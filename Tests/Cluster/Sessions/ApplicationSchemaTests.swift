@@ -2,23 +2,27 @@ import ClusterHarness
 import Testing
 
 extension LongTier {
-    /// Installers send a whole schema file as one request. The files come from Debian's packages, so this needs `apt-get download`.
+    /// Installers send a whole schema file as one request. The files come from Debian's packages, so this needs
+    /// `apt-get download`.
     @Suite struct ApplicationSchemaTests {
         private static let applications: [(package: String, file: String)] = [
-            ("mediawiki", "mediawiki/maintenance/tables-generated.sql"), ("roundcube-core", "roundcube/SQL/mysql.initial.sql"),
+            ("mediawiki", "mediawiki/maintenance/tables-generated.sql"),
+            ("roundcube-core", "roundcube/SQL/mysql.initial.sql"),
             ("zabbix-server-mysql", "zabbix-server-mysql/schema.sql.gz"), ("cacti", "cacti/conf_templates/cacti.sql"),
-            ("phpmyadmin", "phpmyadmin/sql/create_tables.sql"), ("icinga2-ido-mysql", "icinga2-ido-mysql/schema/mysql.sql"),
+            ("phpmyadmin", "phpmyadmin/sql/create_tables.sql"),
+            ("icinga2-ido-mysql", "icinga2-ido-mysql/schema/mysql.sql"),
         ]
 
         /// `DELIMITER` is a command of the `mariadb` client, which the server does not know.
         private func text(of file: String, in package: String, _ directory: String) throws -> String {
             let ended = Processes.shell(
                 """
-                cd \(Processes.quoted(directory)) && apt-get -qq download \(package) && dpkg-deb --fsys-tarfile \(package)_*.deb \
-                | tar -xO ./usr/share/\(file) | gzip -dcf >schema.sql && rm ./*.deb \
-                && sed -i -E '/^DELIMITER [^;]/,/^DELIMITER ;/ { /^DELIMITER/d; s,;?(//|[$][$])$,;, }' schema.sql \
-                && sed -i -z 's/;\\n;/;/g' schema.sql
-                """)
+                cd \(Processes.quoted(directory)) && apt-get -qq download \(package) && dpkg-deb --fsys-tarfile \
+                \(package)_*.deb | tar -xO ./usr/share/\(file) | gzip -dcf >schema.sql && rm ./*.deb && sed -i -E \
+                '/^DELIMITER [^;]/,/^DELIMITER ;/ { /^DELIMITER/d; s,;?(//|[$][$])$,;, }' schema.sql && sed -i -z \
+                's/;\\n;/;/g' schema.sql
+                """
+            )
             try #require(ended.code == 0, "\(package): \(ended.output)")
             return try #require(Files.text(directory + "/schema.sql"))
         }
@@ -38,11 +42,14 @@ extension LongTier {
 
         @Test func `a dump loads through a gateway as one request`() throws {
             let schema = [
-                "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT)", #"INSERT INTO t (v) SELECT CONCAT('é\\'';"', seq) FROM seq_1_to_3000"#,
+                "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT)",
+                #"INSERT INTO t (v) SELECT CONCAT('é\\'';"', seq) FROM seq_1_to_3000"#,
                 "CREATE VIEW w AS SELECT v FROM t",
             ]
             try Cluster.runWithGateway(schema) { cluster, gateway in
-                let dump = Processes.shell("mariadb-dump --no-defaults -h127.0.0.1 -P\(gateway.port) --skip-ssl --skip-extended-insert d")
+                let dump = Processes.shell(
+                    "mariadb-dump --no-defaults -h127.0.0.1 -P\(gateway.port) --skip-ssl --skip-extended-insert d"
+                )
                 try #require(dump.code == 0, "\(dump.output)")
                 let driver = try Driver(socket: nil, port: gateway.port, flags: Driver.multiStatements)
                 try driver.run("CREATE DATABASE copy; USE copy;\n" + dump.output)

@@ -20,7 +20,9 @@ extension LongTier {
                 try client.ok("BEGIN")
                 try client.ask(Self.rows)
                 guard case .columns(_) = try client.event() else { throw NotInTime(description: "no columns") }
-                for _ in 0..<15 { guard case .row(_) = try client.event() else { throw NotInTime(description: "no row") } }
+                for _ in 0..<15 {
+                    guard case .row(_) = try client.event() else { throw NotInTime(description: "no row") }
+                }
                 try waitUntil("it sleeps") { try cluster.master.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
                 try body(cluster, client)
             }
@@ -47,7 +49,9 @@ extension LongTier {
             }
         }
 
-        @Test func `a result set that is forwarded ends with an error when the master's database connection goes`() throws {
+        @Test func `a result set that is forwarded ends with an error when the master's database connection goes`()
+            throws
+        {
             try withRows { cluster, client in
                 try cluster.master.root("KILL \(cluster.master.process(running: "SLEEP(60)"))")
                 #expect(try rest(client) == "CONNECTION-LOST")
@@ -65,10 +69,15 @@ extension LongTier {
                 for client in [text, json] {
                     try client.send("BEGIN\n")
                     _ = try client.line()
-                    // More than the sockets on the way take: nobody reads, so most of it waits in the master's node and database.
+                    // More than the sockets on the way take: nobody reads, so most of it waits in the master's node and
+                    // database.
                     try client.ask("SELECT seq, REPEAT('x', 3000000) FROM mysql.seq_1_to_2000")
                 }
-                let stuck = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT seq%' AND time_ms > 1000"
+                let stuck =
+                    """
+                    SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT seq%' AND time_ms > \
+                    1000
+                    """
                 try waitUntil("both have some") { try cluster.master.root(stuck) == "2" }
                 cluster.master.kill()
 
@@ -79,10 +88,15 @@ extension LongTier {
                     try #require(line.utf8.count == "\(rows)\t".utf8.count + 3_000_000, "row \(rows)")
                     line = try text.line()
                 }
-                #expect(line.hasPrefix("\\. ERR CONNECTION-LOST 08007 ") && (1..<2000).contains(rows), "\(rows) rows, \(line)")
+                #expect(
+                    line.hasPrefix("\\. ERR CONNECTION-LOST 08007 ") && (1..<2000).contains(rows),
+                    "\(rows) rows, \(line)"
+                )
 
                 let object = try #require(JSONSerialization.jsonObject(with: Data(json.line().utf8)) as? [String: Any])
-                #expect((object["error"] as? [String: Any])?["code"] as? String == "CONNECTION-LOST" && object["end"] == nil)
+                #expect(
+                    (object["error"] as? [String: Any])?["code"] as? String == "CONNECTION-LOST" && object["end"] == nil
+                )
                 let values = (object["rows"] as? [[Any]])?.map { ($0.last as? String)?.utf8.count }
                 #expect(values?.allSatisfy { $0 == 3_000_000 } ?? false)
 
@@ -122,7 +136,9 @@ extension LongTier {
             }
         }
 
-        @Test func `a read works though its idle connection was killed, also where the node has not heard of it`() throws {
+        @Test func `a read works though its idle connection was killed, also where the node has not heard of it`()
+            throws
+        {
             try Cluster.run(slaves: 0) { cluster in
                 let master = cluster.master
                 let client = try master.connect()
@@ -136,7 +152,9 @@ extension LongTier {
                     }
                     try waitUntil("the connections are gone") {
                         // One may end by itself meanwhile, and can't be killed then.
-                        _ = master.mariadb(try master.root("SELECT IFNULL(GROUP_CONCAT('KILL ', id SEPARATOR ';'), 'DO 0') \(clients)"))
+                        _ = master.mariadb(
+                            try master.root("SELECT IFNULL(GROUP_CONCAT('KILL ', id SEPARATOR ';'), 'DO 0') \(clients)")
+                        )
                         return try master.root("SELECT COUNT(*) \(clients)") == "0"
                     }
                     if isStopped { master.signal(SIGCONT) } else { try client.ask("SELECT CONNECTION_ID()") }

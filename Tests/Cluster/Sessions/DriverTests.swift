@@ -13,8 +13,15 @@ extension ClusterTier {
                     try cluster.master.connect().ok("CREATE DATABASE \(name)")
                     try cluster.waitForSlaves()
                     let driver = try Driver(node, database: name)
-                    try driver.run("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(200), d DATETIME(6), n DECIMAL(9,2))")
-                    try driver.run("INSERT INTO t (v, d, n) VALUES ('é', '2026-01-02 03:04:05.000006', 1.5), (NULL, NULL, NULL)")
+                    try driver.run(
+                        """
+                        CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(200), d DATETIME(6), n \
+                        DECIMAL(9,2))
+                        """
+                    )
+                    try driver.run(
+                        "INSERT INTO t (v, d, n) VALUES ('é', '2026-01-02 03:04:05.000006', 1.5), (NULL, NULL, NULL)"
+                    )
                     #expect(driver.insertID == 1 && driver.affected == 2)
                     let rows = ["1|é|2026-01-02 03:04:05.000006|1.50", "2|-|-|-"]
                     #expect(try driver.run("SELECT * FROM t") == rows)
@@ -76,16 +83,23 @@ extension ClusterTier {
                     try driver.run("LOAD DATA LOCAL INFILE '\(file)' INTO TABLE t\(number)")
                     #expect(driver.affected == 200_000)
                     #expect(try driver.run("SELECT COUNT(*), MAX(v) FROM t\(number)") == ["200000|value 99999"])
-                    #expect(throws: DriverError.self) { try driver.run("LOAD DATA LOCAL INFILE '\(file).missing' INTO TABLE t\(number)") }
+                    #expect(throws: DriverError.self) {
+                        try driver.run("LOAD DATA LOCAL INFILE '\(file).missing' INTO TABLE t\(number)")
+                    }
                     #expect(try driver.run("SELECT 1") == ["1"])
                 }
                 let packed = try Driver(cluster.slave(1), database: "d", flags: Driver.compression)
-                #expect(try packed.run("SELECT REPEAT('x', 3000000) UNION SELECT 'y'").map(\.utf8.count) == [3_000_000, 1])
+                #expect(
+                    try packed.run("SELECT REPEAT('x', 3000000) UNION SELECT 'y'").map(\.utf8.count) == [3_000_000, 1]
+                )
                 try packed.run("CREATE TABLE packed (id INT PRIMARY KEY, v VARCHAR(100))")
                 try packed.run("LOAD DATA LOCAL INFILE '\(file)' INTO TABLE packed")
                 #expect(try packed.run("SELECT COUNT(*) FROM packed; ").count == 1)
                 // Lines of text can't hand over a file, and the node's are not theirs.
-                try cluster.master.connect().refused("FILES-REFUSED", "LOAD DATA LOCAL INFILE '\(file)' INTO TABLE d.t0")
+                try cluster.master.connect().refused(
+                    "FILES-REFUSED",
+                    "LOAD DATA LOCAL INFILE '\(file)' INTO TABLE d.t0"
+                )
             }
         }
 
@@ -93,10 +107,18 @@ extension ClusterTier {
             try Cluster.run(slaves: 0) { cluster in
                 let several = try Driver(cluster.master, flags: Driver.multiStatements)
                 #expect(
-                    try several.run("CREATE DATABASE d; USE d; CREATE TABLE t (a INT); INSERT INTO t VALUES (1); SELECT a FROM t; SELECT 2") == [
+                    try several.run(
+                        """
+                        CREATE DATABASE d; USE d; CREATE TABLE t (a INT); INSERT INTO t VALUES (1); SELECT a FROM t; \
+                        SELECT 2
+                        """
+                    ) == [
                         "1", "2",
-                    ])
-                #expect(throws: DriverError.self) { try several.run("INSERT INTO t VALUES (2); SELECT * FROM missing; INSERT INTO t VALUES (3)") }
+                    ]
+                )
+                #expect(throws: DriverError.self) {
+                    try several.run("INSERT INTO t VALUES (2); SELECT * FROM missing; INSERT INTO t VALUES (3)")
+                }
                 #expect(try several.run("SELECT a FROM t") == ["1", "2"])
                 try several.refused(1227, "SELECT 1; RESET MASTER")
                 let one = try Driver(cluster.master, database: "d")
@@ -151,15 +173,18 @@ extension ClusterTier {
             try Cluster.withAccounts(slaves: 0, making: []) { cluster in
                 let node = try launchWithSocket(cluster, port: Ports.next())
                 let client = "mariadb --no-defaults -u root -e 'SELECT 1'"
-                let other = Processes.shell("chmod 711 \(cluster.root) \(node.home); setpriv --reuid 65534 \(client) -S \(node.driverSocket)")
+                let other = Processes.shell(
+                    "chmod 711 \(cluster.root) \(node.home); setpriv --reuid 65534 \(client) -S \(node.driverSocket)"
+                )
                 #expect(other.output.contains("not for clients"), "\(other.output)")
             }
         }
 
         @Test func `accounts are MariaDB's`() throws {
             let accounts = [
-                "CREATE USER u@localhost IDENTIFIED BY 'p'", "GRANT SELECT ON *.* TO u@localhost", "CREATE USER open@localhost",
-                "CREATE USER far@'10.1.%' IDENTIFIED BY 'p'", "CREATE USER system@localhost IDENTIFIED VIA unix_socket",
+                "CREATE USER u@localhost IDENTIFIED BY 'p'", "GRANT SELECT ON *.* TO u@localhost",
+                "CREATE USER open@localhost", "CREATE USER far@'10.1.%' IDENTIFIED BY 'p'",
+                "CREATE USER system@localhost IDENTIFIED VIA unix_socket",
                 "CREATE USER locked@localhost IDENTIFIED BY 'p' ACCOUNT LOCK",
                 "CREATE USER few@localhost IDENTIFIED BY 'p' WITH MAX_USER_CONNECTIONS 1",
                 "CREATE USER late@localhost IDENTIFIED BY 'p' PASSWORD EXPIRE",
@@ -171,15 +196,18 @@ extension ClusterTier {
                     try driver.refused(1142, "INSERT INTO mysql.user VALUES ()")
                     #expect(try Driver(node, user: "open").run("SELECT CURRENT_USER()") == ["open@localhost"])
                     for (user, password, number) in [
-                        ("u", "wrong", 1045), ("u", "", 1045), ("nobody", "p", 1045), ("far", "p", 1045), ("system", "", 1045), ("locked", "p", 4151),
-                        ("ddbnode_admin", "", 1045),
+                        ("u", "wrong", 1045), ("u", "", 1045), ("nobody", "p", 1045), ("far", "p", 1045),
+                        ("system", "", 1045), ("locked", "p", 4151), ("ddbnode_admin", "", 1045),
                     ] as [(String, String, UInt32)] {
                         do throws(DriverError) {
                             _ = try Driver(node, user: user, password: password)
                             Issue.record("\(user) got in")
                         } catch {
                             // Where no password could help, MariaDB has another number for the same.
-                            #expect(error.number == number || number == 1045 && error.number == 1698, "\(user): \(error)")
+                            #expect(
+                                error.number == number || number == 1045 && error.number == 1698,
+                                "\(user): \(error)"
+                            )
                         }
                     }
                     for _ in 0..<2 {
@@ -224,15 +252,23 @@ extension ClusterTier {
                 for writer in drivers {
                     try writer.run("INSERT INTO t VALUES (1)")
                     let position = try #require(try writer.run("SELECT @@last_gtid").first)
-                    for reader in drivers { #expect(try reader.run("SELECT MASTER_GTID_WAIT('\(position)', 20)") == ["0"]) }
+                    for reader in drivers {
+                        #expect(try reader.run("SELECT MASTER_GTID_WAIT('\(position)', 20)") == ["0"])
+                    }
                 }
                 let several = try Driver(cluster.master, database: "d", flags: Driver.multiStatements)
-                #expect(try several.run("SELECT MASTER_GTID_WAIT('0-1-1', 20); INSERT INTO t VALUES (2); SELECT COUNT(*) FROM t").last == "3")
+                #expect(
+                    try several.run(
+                        "SELECT MASTER_GTID_WAIT('0-1-1', 20); INSERT INTO t VALUES (2); SELECT COUNT(*) FROM t"
+                    ).last == "3"
+                )
                 for reader in drivers { #expect(try reader.run("select master_gtid_wait('0-1-9999', 0.1);") == ["-1"]) }
             }
         }
 
-        @Test func `a client hears what it asked for of its session's changes, the position of its writes among it`() throws {
+        @Test func `a client hears what it asked for of its session's changes, the position of its writes among it`()
+            throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.waitForSlaves()
@@ -249,7 +285,11 @@ extension ClusterTier {
                     try driver.run("CREATE OR REPLACE TABLE t (v INT)")
                     #expect(driver.toldVariables == [])
                     try driver.run(
-                        "SET session_track_system_variables=CONCAT(@@session_track_system_variables, ',last_gtid'), session_track_schema=0")
+                        """
+                        SET session_track_system_variables=CONCAT(@@session_track_system_variables, ',last_gtid'), \
+                        session_track_schema=0
+                        """
+                    )
                     try driver.run("INSERT INTO t VALUES (1)")
                     let told = driver.toldVariables
                     #expect(try told == ["last_gtid", driver.run("SELECT @@last_gtid")[0]])
@@ -264,11 +304,14 @@ extension ClusterTier {
                 for change in 1...3 {
                     let password = "p\(change - 1)"
                     for node in cluster.nodes {
-                        for _ in 0..<5 { #expect(try Driver(node, user: "u", password: password).run("SELECT 1") == ["1"]) }
+                        for _ in 0..<5 {
+                            #expect(try Driver(node, user: "u", password: password).run("SELECT 1") == ["1"])
+                        }
                     }
                     let number = change < 3 ? 1045 : 4151 as UInt32
                     try Driver(cluster.master, user: "boss", password: "p").run(
-                        "ALTER USER u@localhost \(change < 3 ? "IDENTIFIED BY 'p\(change)'" : "ACCOUNT LOCK")")
+                        "ALTER USER u@localhost \(change < 3 ? "IDENTIFIED BY 'p\(change)'" : "ACCOUNT LOCK")"
+                    )
                     #expect(Self.refusal(cluster.master, password) == number)
                     // Another node notices a moment after it has applied it.
                     try cluster.follow()
@@ -277,7 +320,9 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [false, true]) func `a session is ended from any node by the number that its driver was given`(writes: Bool) throws {
+        @Test(arguments: [false, true]) func `a session is ended from any node by the number that its driver was given`(
+            writes: Bool
+        ) throws {
             try Cluster.run(slaves: 1) { cluster in
                 let (first, second) = (try Driver(cluster.master), try Driver(cluster.slave(1)))
                 let thread = second.threadID

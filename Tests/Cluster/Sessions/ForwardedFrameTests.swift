@@ -18,7 +18,9 @@ private final class FrameClient {
     }
 
     func send(_ frames: [UInt8]...) throws {
-        try client.send(frames.flatMap { frame in (0..<3).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + [0] + frame })
+        try client.send(
+            frames.flatMap { frame in (0..<3).map { UInt8(truncatingIfNeeded: frame.count >> (8 * $0)) } + [0] + frame }
+        )
     }
 
     /// Sends a payload of any size, in packets of at most 16 MB.
@@ -90,16 +92,23 @@ extension LongTier {
         }
 
         private func id(_ number: Int, ageSeconds: Double = 0) -> String {
-            "ddbnode:\(String(UInt64(Date.now.timeIntervalSince1970 - ageSeconds) * 1000 | 1 << 48, radix: 16))-\(number)"
+            """
+            ddbnode:\(String(UInt64(Date.now.timeIntervalSince1970 - ageSeconds) * 1000 | 1 << 48, radix: 16))-\(number)
+            """
         }
 
-        /// A replay follows such a question, and needs the AUTO_INCREMENT values that other inserts would draw meanwhile.
+        /// A replay follows such a question, and needs the AUTO_INCREMENT values that other inserts would draw
+        /// meanwhile.
         @Test func `a new master delays inserts while it looks up the outcome of a lost COMMIT`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"]) { cluster in
                 let (master, began) = (cluster.slave(1), Clock.nowMs)
                 try cluster.switchOver(to: master)
-                let (socket, lock) = (Processes.quoted(master.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)")
-                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let (socket, lock) = (
+                    Processes.quoted(master.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
+                )
+                let locked = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("the table is locked") { try master.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
                 let asking = try FrameClient(master)
                 try asking.send([16] + id(1).utf8)
@@ -128,13 +137,17 @@ extension LongTier {
 
         @Test func `so is an autocommit write, unless a slave of the former release repeats it`() throws {
             try run { cluster in
-                let (session, former, asking) = (try FrameClient(cluster.master), try FrameClient(cluster.master), try FrameClient(cluster.master))
+                let (session, former, asking) = (
+                    try FrameClient(cluster.master), try FrameClient(cluster.master), try FrameClient(cluster.master)
+                )
                 try session.identify(level: 3)
                 try former.identify(level: 2)
                 let (earlier, asked) = (id(1), id(2))
                 #expect(try asking.outcome(of: asked).contains("none"))
                 for isRepetition in [false, true] {
-                    #expect(try session.write("INSERT INTO d.t VALUES (1, 1)", id: asked, isRepetition: isRepetition) != nil)
+                    #expect(
+                        try session.write("INSERT INTO d.t VALUES (1, 1)", id: asked, isRepetition: isRepetition) != nil
+                    )
                 }
                 #expect(try former.write("INSERT INTO d.t VALUES (2, 2)", id: asked) != nil)
                 #expect(try former.write("INSERT INTO d.t VALUES (3, 3)", id: asked, isRepetition: true) == nil)
@@ -157,7 +170,11 @@ extension LongTier {
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)", "DELETE FROM d.t")
                 #expect(try session.commit(id: id(0)) == nil)
                 try cluster.master.root(
-                    "SET sql_log_bin=0; CREATE TRIGGER ddbnode.refuse BEFORE INSERT ON ddbnode.outcomes FOR EACH ROW SIGNAL SQLSTATE '45000'")
+                    """
+                    SET sql_log_bin=0; CREATE TRIGGER ddbnode.refuse BEFORE INSERT ON ddbnode.outcomes FOR EACH ROW \
+                    SIGNAL SQLSTATE '45000'
+                    """
+                )
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
                 #expect(try session.commit(id: id(1))?.contains("ID-GONE") == true)
                 #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t") == "0")
@@ -172,11 +189,15 @@ extension LongTier {
         private static let littleMemory = ["limits": #"{"lineBytes": 1048576, "allRequestBytes": 1048576}"#]
 
         @Test(arguments: [(4, "MEMORY-LIMIT"), (70, "LINE-TOO-LONG")])
-        func `a statement that exceeds a limit is skipped, and its transaction goes on`(megabytes: Int, code: String) throws {
+        func `a statement that exceeds a limit is skipped, and its transaction goes on`(megabytes: Int, code: String)
+            throws
+        {
             try run(code == "MEMORY-LIMIT" ? Self.littleMemory : [:]) { cluster in
                 let session = try FrameClient(cluster.master)
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
-                try session.send(large: [13] + "INSERT INTO d.t VALUES (9, 9)".utf8 + [UInt8](repeating: 32, count: megabytes << 20))
+                try session.send(
+                    large: [13] + "INSERT INTO d.t VALUES (9, 9)".utf8 + [UInt8](repeating: 32, count: megabytes << 20)
+                )
                 #expect(try session.error()?.contains(code) == true)
                 try session.ok("INSERT INTO d.t VALUES (2, 2)", "COMMIT")
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(id ORDER BY id) FROM d.t") == "1,2")
@@ -200,7 +221,11 @@ extension LongTier {
         @Test func `a switchover waits for the whole request that a node of the former release has forwarded`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT PRIMARY KEY)"]) { cluster in
                 let session = try FrameClient(cluster.master)
-                try session.send([13] + "SET @i = 1; INSERT INTO d.t VALUES (@i); SELECT SLEEP(3); INSERT INTO d.t VALUES (@i + 1)".utf8)
+                try session.send(
+                    [13]
+                        + "SET @i = 1; INSERT INTO d.t VALUES (@i); SELECT SLEEP(3); INSERT INTO d.t VALUES (@i + 1)"
+                        .utf8
+                )
                 try waitUntil("the request runs") { try cluster.master.root("SHOW PROCESSLIST").contains("User sleep") }
                 try cluster.switchOver(to: cluster.slave(1))
                 #expect(try session.error() == nil)
@@ -215,8 +240,12 @@ extension LongTier {
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (2, 2)")
                 for isListed in [false, true] {
                     try session.send([13] + "UPDATE d.t SET v = 9 WHERE id = 1".utf8)
-                    try waitUntil("the update waits") { try cluster.master.root("SHOW PROCESSLIST").contains("UPDATE d.t") }
-                    if isListed { #expect(try cluster.master.connect().rows(".sessions").contains { $0.contains("UPDATE d.t") }) }
+                    try waitUntil("the update waits") {
+                        try cluster.master.root("SHOW PROCESSLIST").contains("UPDATE d.t")
+                    }
+                    if isListed {
+                        #expect(try cluster.master.connect().rows(".sessions").contains { $0.contains("UPDATE d.t") })
+                    }
                     try session.send([9])
                     #expect(try session.error()?.contains("interrupted") == true)
                 }

@@ -4,10 +4,15 @@ import Glibc
 import Testing
 
 extension ClusterTier {
-    /// What a slave forwards: what the master says to it, and what becomes of the session when one of the two can't follow.
+    /// What a slave forwards: what the master says to it, and what becomes of the session when one of the two can't
+    /// follow.
     @Suite struct ForwardingTests {
         /// A master and a slave, with a table.
-        private func run(_ settings: [String: String] = [:], master: [String: String] = [:], _ body: (Cluster, Client) throws -> Void) throws {
+        private func run(
+            _ settings: [String: String] = [:],
+            master: [String: String] = [:],
+            _ body: (Cluster, Client) throws -> Void
+        ) throws {
             try Cluster.run(slaves: 1, settings, master: master) { cluster in
                 let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
@@ -20,7 +25,10 @@ extension ClusterTier {
         @Test func `a setting that the master alone refuses is told once, and then writes go on`() throws {
             let options = #""innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M""#
             // What a session may set of the query cache hangs on the server's own setting.
-            let (with, without) = (#"{"options": {\#(options), "query_cache_type": "1"}}"#, #"{"options": {\#(options), "query_cache_type": "0"}}"#)
+            let (with, without) = (
+                #"{"options": {\#(options), "query_cache_type": "1"}}"#,
+                #"{"options": {\#(options), "query_cache_type": "0"}}"#
+            )
             try run(["database": with], master: ["database": without]) { cluster, client in
                 try client.ok("SET SESSION time_zone = '+03:00'")
                 try client.ok("SET SESSION query_cache_type = 2")
@@ -33,8 +41,16 @@ extension ClusterTier {
                 #expect(try client.value("SELECT @@query_cache_type") == "DEMAND", "here it counts all the same")
 
                 let other = try cluster.slave(1).connect()
-                try other.send(".format json\nSET query_cache_type = 2\nINSERT INTO d.t (v) VALUES ('not run')\nINSERT INTO d.t (v) VALUES ('x')\n")
-                for beginning in [#"{"ok":{"format""#, #"{"ok":{"affected""#, #"{"error":{"code":1925,"state":"HY000""#, #"{"ok":{"affected":1"#] {
+                try other.send(
+                    """
+                    .format json\nSET query_cache_type = 2\nINSERT INTO d.t (v) VALUES ('not run')\nINSERT INTO d.t \
+                    (v) VALUES ('x')\n
+                    """
+                )
+                for beginning in [
+                    #"{"ok":{"format""#, #"{"ok":{"affected""#, #"{"error":{"code":1925,"state":"HY000""#,
+                    #"{"ok":{"affected":1"#,
+                ] {
                     let line = try other.line()
                     #expect(line.hasPrefix(beginning), "\(line)")
                 }
@@ -43,7 +59,12 @@ extension ClusterTier {
 
         @Test func `a database that the master does not have is MariaDB's own error`() throws {
             try run { cluster, client in
-                try cluster.slave(1).root("SET sql_log_bin = 0; CREATE DATABASE early; CREATE TABLE early.t (a INT); INSERT INTO early.t VALUES (5)")
+                try cluster.slave(1).root(
+                    """
+                    SET sql_log_bin = 0; CREATE DATABASE early; CREATE TABLE early.t (a INT); INSERT INTO early.t \
+                    VALUES (5)
+                    """
+                )
                 try client.ok("USE early")
                 #expect(try client.rows("SELECT a FROM t") == ["5"])
                 for _ in 0..<2 {
@@ -59,7 +80,11 @@ extension ClusterTier {
         @Test func `an account that the master does not let in is told so`() throws {
             try run { cluster, _ in
                 try cluster.slave(1).root(
-                    "SET sql_log_bin = 0; CREATE USER early@localhost IDENTIFIED BY 'p'; GRANT SELECT, INSERT ON d.* TO early@localhost")
+                    """
+                    SET sql_log_bin = 0; CREATE USER early@localhost IDENTIFIED BY 'p'; GRANT SELECT, INSERT ON d.* TO \
+                    early@localhost
+                    """
+                )
                 for node in cluster.nodes {
                     try node.stop()
                     node.settings["authentication"] = #""accounts""#
@@ -108,7 +133,10 @@ extension ClusterTier {
 
         @Test func `a SET counts for the master once it has succeeded here`() throws {
             let options = #""innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M""#
-            let (with, without) = (#"{"options": {\#(options), "query_cache_type": "1"}}"#, #"{"options": {\#(options), "query_cache_type": "0"}}"#)
+            let (with, without) = (
+                #"{"options": {\#(options), "query_cache_type": "1"}}"#,
+                #"{"options": {\#(options), "query_cache_type": "0"}}"#
+            )
             try run(["database": without], master: ["database": with]) { _, client in
                 try client.refused("1298", "SET time_zone = 'Mars/Phobos'")
                 try client.refused("1925", "SET query_cache_type = 2")
@@ -211,8 +239,8 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 try client.ok("START TRANSACTION READ ONLY")
                 for sql in [
-                    "SET @x = UUID()", "SET @x = 1", "SET time_zone = '+02:00', @x = 1", "SELECT @x := 1", "SELECT 1 INTO @x", "CALL d.p(@x)",
-                    "EXECUTE IMMEDIATE 'SET @x = 1'",
+                    "SET @x = UUID()", "SET @x = 1", "SET time_zone = '+02:00', @x = 1", "SELECT @x := 1",
+                    "SELECT 1 INTO @x", "CALL d.p(@x)", "EXECUTE IMMEDIATE 'SET @x = 1'",
                     "GET DIAGNOSTICS @x = NUMBER",
                 ] { try client.refused("VARIABLE-REFUSED", sql) }
                 try client.ok("SET time_zone = '+05:00'")
@@ -247,7 +275,10 @@ extension ClusterTier {
             try run { cluster, client in
                 cluster.master.kill()
                 let (port, slave) = (cluster.master.port, cluster.slave(1))
-                for (answer, more) in [("OK\n", String(repeating: "x", count: 1 << 16)), ("OK\n. hold=none\n", ""), ("OK\n\u{1}\0\0\0\0", "")] {
+                for (answer, more) in [
+                    ("OK\n", String(repeating: "x", count: 1 << 16)), ("OK\n. hold=none\n", ""),
+                    ("OK\n\u{1}\0\0\0\0", ""),
+                ] {
                     let liar = try FalseMaster(port: port, answer: answer, more: more)
                     defer { liar.stop() }
                     // The session's identity comes first, so the statement has not been sent.
@@ -262,7 +293,8 @@ extension ClusterTier {
         @Test func `the way a session on the master reads quotes hides nothing from the slave's rules`() throws {
             try run(["session": #"{"multiStatements": true}"#]) { cluster, client in
                 for (mode, hidden) in [
-                    ("ANSI_QUOTES", #"SELECT 1 AS "a\"; DROP TABLE d.t; -- ""#), ("NO_BACKSLASH_ESCAPES", #"SELECT 'a\'; DROP TABLE d.t; -- '"#),
+                    ("ANSI_QUOTES", #"SELECT 1 AS "a\"; DROP TABLE d.t; -- ""#),
+                    ("NO_BACKSLASH_ESCAPES", #"SELECT 'a\'; DROP TABLE d.t; -- '"#),
                 ] {
                     try client.ok(hidden)
                     try client.ok("BEGIN")
@@ -286,7 +318,9 @@ extension ClusterTier {
                 let slave = cluster.slave(1)
                 for round in 0..<12 {
                     let client = try slave.connect()
-                    for request in ["BEGIN", "SELECT REPEAT('x', 15000000) FROM information_schema.engines LIMIT 4"] { try client.ask(request) }
+                    for request in ["BEGIN", "SELECT REPEAT('x', 15000000) FROM information_schema.engines LIMIT 4"] {
+                        try client.ask(request)
+                    }
                     try client.discard(100_000 + round * 900_000)
                     client.abort()
                 }
@@ -308,7 +342,9 @@ extension ClusterTier {
                 cluster.slave(1).signal(SIGCONT)
                 try client.refused("CONNECTION-LOST", "COMMIT")
                 #expect(try other.value("SELECT v FROM d.t") == "before, after")
-                try waitUntil("the slave forwards again") { try client.run("UPDATE d.t SET v = 'on' WHERE id = 1").error == nil }
+                try waitUntil("the slave forwards again") {
+                    try client.run("UPDATE d.t SET v = 'on' WHERE id = 1").error == nil
+                }
                 try cluster.requireSameEverywhere()
             }
         }
@@ -317,23 +353,36 @@ extension ClusterTier {
             try Cluster.run(slaves: 1) { cluster in
                 let drivers = try cluster.nodes.map { try Driver($0) }
                 for driver in drivers { try driver.run("SET wait_timeout = 1") }
-                for node in cluster.nodes { try waitUntil("only the observer is left") { try node.status("clients") == "1" } }
+                for node in cluster.nodes {
+                    try waitUntil("only the observer is left") { try node.status("clients") == "1" }
+                }
                 for driver in drivers { #expect(throws: DriverError.self) { try driver.run("SELECT 1") } }
             }
         }
 
-        @Test func `a session goes on with its settings where the master's database ended its idle connection`() throws {
+        @Test func `a session goes on with its settings where the master's database ended its idle connection`() throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 for autocommit in ["1", "0"] {
                     let driver = try Driver(cluster.slave(1))
-                    for sql in ["SET time_zone = '+01:00'", "SET autocommit = \(autocommit)", "BEGIN"] { try driver.run(sql) }
+                    for sql in ["SET time_zone = '+01:00'", "SET autocommit = \(autocommit)", "BEGIN"] {
+                        try driver.run(sql)
+                    }
                     let id = try cluster.master.root(
-                        "SELECT MAX(id) FROM information_schema.processlist WHERE user = 'ddbnode_client' AND command = 'Sleep'")
+                        """
+                        SELECT MAX(id) FROM information_schema.processlist WHERE user = 'ddbnode_client' AND command = \
+                        'Sleep'
+                        """
+                    )
                     try driver.run("COMMIT")
                     try cluster.master.root("KILL \(id)")
-                    try waitUntil("it is ended") { try cluster.master.root("SELECT id FROM information_schema.processlist WHERE id = \(id)") == "" }
+                    try waitUntil("it is ended") {
+                        try cluster.master.root("SELECT id FROM information_schema.processlist WHERE id = \(id)") == ""
+                    }
                     try driver.run("BEGIN")
-                    #expect(try driver.run("SELECT @@time_zone, @@read_only, @@autocommit") == ["+01:00|0|\(autocommit)"])
+                    #expect(
+                        try driver.run("SELECT @@time_zone, @@read_only, @@autocommit") == ["+01:00|0|\(autocommit)"]
+                    )
                 }
             }
         }

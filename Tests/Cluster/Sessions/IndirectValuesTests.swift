@@ -2,7 +2,8 @@ import ClusterHarness
 import Testing
 
 extension ClusterTier {
-    /// What is a session's own, read where the statement's text does not say so: in functions, views, triggers and procedures.
+    /// What is a session's own, read where the statement's text does not say so: in functions, views, triggers and
+    /// procedures.
     @Suite struct IndirectValuesTests {
         /// Two connections for everybody.
         private func run(slaves: Int = 1, _ body: (Cluster) throws -> Void) throws {
@@ -10,7 +11,9 @@ extension ClusterTier {
                 let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)")
-                for value in ["LAST_INSERT_ID()", "ROW_COUNT()", "FOUND_ROWS()", "@@warning_count", "@x", "@@last_gtid"] {
+                for value in [
+                    "LAST_INSERT_ID()", "ROW_COUNT()", "FOUND_ROWS()", "@@warning_count", "@x", "@@last_gtid",
+                ] {
                     let name = value.filter { $0.isLetter || $0 == "_" }.lowercased()
                     try client.ok("CREATE FUNCTION d.f_\(name)() RETURNS TEXT RETURN \(value)")
                     try client.ok("CREATE PROCEDURE d.p_\(name)() SELECT \(value)")
@@ -24,7 +27,8 @@ extension ClusterTier {
         }
 
         private static let readsID = [
-            "SELECT d.f_last_insert_id()", "SELECT * FROM d.direct", "SELECT * FROM d.byFunction", "SELECT v FROM (SELECT * FROM d.direct) AS x",
+            "SELECT d.f_last_insert_id()", "SELECT * FROM d.direct", "SELECT * FROM d.byFunction",
+            "SELECT v FROM (SELECT * FROM d.direct) AS x",
         ]
 
         @Test func `LAST_INSERT_ID is the session's own wherever it is read, on either role`() throws {
@@ -36,9 +40,14 @@ extension ClusterTier {
                     for round in 0..<30 {
                         if round % 10 == 0 { own = try reader.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"] }
                         try other.ok("INSERT INTO d.t (v) VALUES (2)")
-                        for sql in Self.readsID { #expect(try reader.value(sql) == own, "\(sql) on \(node.name), round \(round)") }
+                        for sql in Self.readsID {
+                            #expect(try reader.value(sql) == own, "\(sql) on \(node.name), round \(round)")
+                        }
                         let new = try node.connect()
-                        #expect(try new.value(Self.readsID[round % Self.readsID.count]) == "0", "a new session has none")
+                        #expect(
+                            try new.value(Self.readsID[round % Self.readsID.count]) == "0",
+                            "a new session has none"
+                        )
                     }
                 }
             }

@@ -3,12 +3,14 @@ import Testing
 
 extension ClusterTier {
     @Suite struct InsertIDProbeTests {
-        @Test func `repeated inserts keep LAST_INSERT_ID() right, and one without an ID keeps its count for a view`() throws {
+        @Test func `repeated inserts keep LAST_INSERT_ID() right, and one without an ID keeps its count for a view`()
+            throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 let setup = try Driver(cluster.master)
                 for sql in [
-                    "CREATE DATABASE d", "CREATE TABLE d.a (id INT AUTO_INCREMENT PRIMARY KEY)", "CREATE TABLE d.b (id INT PRIMARY KEY)",
-                    "CREATE VIEW d.counted AS SELECT ROW_COUNT() AS n",
+                    "CREATE DATABASE d", "CREATE TABLE d.a (id INT AUTO_INCREMENT PRIMARY KEY)",
+                    "CREATE TABLE d.b (id INT PRIMARY KEY)", "CREATE VIEW d.counted AS SELECT ROW_COUNT() AS n",
                 ] { try setup.run(sql) }
                 try cluster.waitForSlaves()
                 for (base, node) in [(100, cluster.master), (200, cluster.slave(1))] {

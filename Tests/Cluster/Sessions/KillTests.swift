@@ -19,9 +19,15 @@ extension ClusterTier {
         }
 
         /// The server's number of the connection that runs it; nil: none does.
-        private func runner(of mark: String, on nodes: some Sequence<NodeProcess>) throws -> (node: NodeProcess, id: String)? {
+        private func runner(of mark: String, on nodes: some Sequence<NodeProcess>) throws -> (
+            node: NodeProcess, id: String
+        )? {
             for node in nodes {
-                let found = try node.root("SELECT id FROM information_schema.processlist WHERE info LIKE '%\(mark)%' AND id <> CONNECTION_ID()")
+                let found = try node.root(
+                    """
+                    SELECT id FROM information_schema.processlist WHERE info LIKE '%\(mark)%' AND id <> CONNECTION_ID()
+                    """
+                )
                 if let id = found.split(separator: "\n").last { return (node, String(id)) }
             }
             return nil
@@ -30,7 +36,8 @@ extension ClusterTier {
         @Test func `a query that a client leaves running ends, on whichever node it runs`() throws {
             try run { cluster in
                 let statements = [
-                    "SELECT SLEEP(60), '%'", "SELECT SLEEP(60), '%' FROM d.t FOR UPDATE", "SELECT d.sleeps('%') FROM d.t LOCK IN SHARE MODE",
+                    "SELECT SLEEP(60), '%'", "SELECT SLEEP(60), '%' FROM d.t FOR UPDATE",
+                    "SELECT d.sleeps('%') FROM d.t LOCK IN SHARE MODE",
                 ]
                 for node in [cluster.master, cluster.slave(1)] {
                     for (number, sql) in statements.enumerated() {
@@ -39,7 +46,9 @@ extension ClusterTier {
                         try client.ask(sql.replacing("%", with: mark))
                         try waitUntil("\(sql) runs") { try runner(of: mark, on: cluster.nodes) != nil }
                         if number % 2 == 0 { client.abort() } else { client.close() }
-                        try waitUntil("\(sql) ends, which \(node.name) was asked for", within: 10) { try runner(of: mark, on: cluster.nodes) == nil }
+                        try waitUntil("\(sql) ends, which \(node.name) was asked for", within: 10) {
+                            try runner(of: mark, on: cluster.nodes) == nil
+                        }
                     }
                 }
             }
@@ -51,20 +60,36 @@ extension ClusterTier {
                 let insert = "INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''"
                 // A handler and DO absorb the interruption of a statement.
                 let (pause, next) = ("DO SLEEP(60), 'doomed'", "INSERT INTO t VALUES (4)")
-                try killer.run("CREATE PROCEDURE adds() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; \(insert); \(next); END")
-                let requests = [[insert], ["CALL adds()"], ["BEGIN", "INSERT INTO t VALUES (3)", insert], ["\(pause); \(next)"]]
+                try killer.run(
+                    """
+                    CREATE PROCEDURE adds() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; \(insert); \(next); \
+                    END
+                    """
+                )
+                let requests = [
+                    [insert], ["CALL adds()"], ["BEGIN", "INSERT INTO t VALUES (3)", insert], ["\(pause); \(next)"],
+                ]
                 try Machines.run { machines in
                     let port = Ports.next()
                     try machines.startGateway(port: port, through: cluster.master)
                     for socket in [cluster.master.driverSocket, cluster.slave(1).driverSocket, nil] {
                         for statements in requests {
-                            nonisolated(unsafe) let victim = try Driver(socket: socket, port: port, database: "d", flags: Driver.multiStatements)
+                            nonisolated(unsafe) let victim = try Driver(
+                                socket: socket,
+                                port: port,
+                                database: "d",
+                                flags: Driver.multiStatements
+                            )
                             let id = victim.threadID
                             let write = Background { (try? statements.map { try victim.run($0) }) == nil }
-                            try waitUntil("\(statements) runs") { try runner(of: "doomed", on: [cluster.master]) != nil }
+                            try waitUntil("\(statements) runs") {
+                                try runner(of: "doomed", on: [cluster.master]) != nil
+                            }
                             try killer.run("KILL \(id)")
                             #expect(try write.value())
-                            try waitUntil("\(statements) ends", within: 10) { try runner(of: "doomed", on: [cluster.master]) == nil }
+                            try waitUntil("\(statements) ends", within: 10) {
+                                try runner(of: "doomed", on: [cluster.master]) == nil
+                            }
                             #expect(try killer.run("SELECT v FROM t FOR UPDATE") == ["1"])
                         }
                     }
@@ -83,7 +108,9 @@ extension ClusterTier {
                 master.signalDatabase(SIGSTOP)
                 defer { master.signalDatabase(SIGCONT) }
                 let text = String(repeating: "x", count: 4 << 20)
-                let insert = Background { try victim.refused(1317, "INSERT INTO d.t SELECT LENGTH('\(text)') + SLEEP(60)") }
+                let insert = Background {
+                    try victim.refused(1317, "INSERT INTO d.t SELECT LENGTH('\(text)') + SLEEP(60)")
+                }
                 try waitUntil("it is being sent") { try master.status("pool.in_use") == "1" }
                 try killer.run("KILL QUERY \(id)")
                 master.signalDatabase(SIGCONT)
@@ -99,7 +126,11 @@ extension ClusterTier {
                 let id = victim.threadID
                 for slave in cluster.slaves { try slave.hold() }
                 defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
-                let threads = { try cluster.master.root("SELECT command, state FROM information_schema.processlist WHERE info LIKE 'INSERT%'") }
+                let threads = {
+                    try cluster.master.root(
+                        "SELECT command, state FROM information_schema.processlist WHERE info LIKE 'INSERT%'"
+                    )
+                }
                 let insert = Background { (try? victim.run("INSERT INTO d.t VALUES (2)")) == nil }
                 try waitUntil("it waits") { try threads().contains("semi-sync") }
                 try killer.run("KILL \(id)")
@@ -136,7 +167,9 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a commit that waits for other nodes is seen by nobody though its client goes, or somebody ends it`() throws {
+        @Test func `a commit that waits for other nodes is seen by nobody though its client goes, or somebody ends it`()
+            throws
+        {
             try run { cluster in
                 for slave in cluster.slaves { try slave.hold() }
                 defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
@@ -144,21 +177,27 @@ extension ClusterTier {
                 try leaver.ask("INSERT INTO d.t VALUES (1000 + 2)")
                 try stayer.ask("INSERT INTO d.t VALUES (1000 + 3)")
                 let second = try waitFor("both wait") {
-                    try runner(of: "1000 + 2", on: [cluster.master]) == nil ? nil : runner(of: "1000 + 3", on: [cluster.master])
+                    try runner(of: "1000 + 2", on: [cluster.master]) == nil
+                        ? nil : runner(of: "1000 + 3", on: [cluster.master])
                 }
                 leaver.abort()
                 try cluster.master.connect().ok("KILL \(second.id)")
                 try waitUntil("it is to end") {
-                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Killed'").contains("1")
+                    try cluster.master.root(
+                        "SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Killed'"
+                    ).contains("1")
                 }
                 #expect(try cluster.master.root("SELECT COUNT(*) FROM d.t").contains("1"))
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
-                try waitUntil("the others have them") { try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "3" }
+                try waitUntil("the others have them") {
+                    try cluster.master.connect().value("SELECT COUNT(*) FROM d.t") == "3"
+                }
                 try cluster.requireSameEverywhere()
             }
         }
 
-        @Test func `KILL ends statements of the node it is said to, also where clients use up all connections`() throws {
+        @Test func `KILL ends statements of the node it is said to, also where clients use up all connections`() throws
+        {
             try Cluster.run(slaves: 1, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
                 for node in cluster.nodes {
                     let (sleeper, other) = (try node.connect(), try node.connect())
@@ -192,13 +231,22 @@ extension ClusterTier {
                 try definer.ask("CREATE FUNCTION d.adds() RETURNS INT BEGIN INSERT INTO d.t VALUES (2); RETURN 0; END")
                 try waitUntil("it is in the binlog") { try master.root("SELECT @@gtid_binlog_pos") != position }
                 nonisolated(unsafe) let node = master
-                let lock = Background { _ = try? node.root("SET sql_log_bin=0; LOCK TABLES mysql.proc WRITE; SELECT SLEEP(60), 'locks'") }
+                let lock = Background {
+                    _ = try? node.root("SET sql_log_bin=0; LOCK TABLES mysql.proc WRITE; SELECT SLEEP(60), 'locks'")
+                }
                 try waitUntil("the lock is queued") { try runner(of: "LOCK TABLES mysql.proc", on: [master]) != nil }
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
                 #expect(try definer.reply().error == nil)
                 let holder = try waitFor("the routines are locked") { try runner(of: "locks", on: [master]) }
                 let selects = {
-                    Int(try master.root("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'COM_SELECT'")) ?? 0
+                    Int(
+                        try master.root(
+                            """
+                            SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = \
+                            'COM_SELECT'
+                            """
+                        )
+                    ) ?? 0
                 }
                 let before = try selects()
                 let insert = Background { try victim.refused(1317, "DO adds()") }
@@ -221,8 +269,12 @@ extension ClusterTier {
                         try sleeper.ask("SELECT SLEEP(60), 'killed'")
                         let found = try waitFor("it sleeps") { try runner(of: "killed", on: [node]) }
                         let session = try Driver(node, user: "own", password: "p").run(
-                            "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP%'")
-                        try Driver(node, user: "other", password: "p").refused(1095, "KILL \(try #require(session.first))")
+                            "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP%'"
+                        )
+                        try Driver(node, user: "other", password: "p").refused(
+                            1095,
+                            "KILL \(try #require(session.first))"
+                        )
                         try node.login("other").refused("1095", "KILL \(found.id)")
                         try node.login(killer).ok("KILL QUERY \(found.id)")
                         _ = try sleeper.reply()

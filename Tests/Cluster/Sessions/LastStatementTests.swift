@@ -1,7 +1,8 @@
 import Testing
 
 extension LongTier {
-    /// What a driver finds behind its last statement, and what its errors leave, is as at a server, whoever else works on the node.
+    /// What a driver finds behind its last statement, and what its errors leave, is as at a server, whoever else works
+    /// on the node.
     @Suite struct LastStatementTests {
         @Test func `warnings and errors can be asked for`() throws {
             try Cluster.run(slaves: 0) { cluster in
@@ -42,22 +43,34 @@ extension LongTier {
         @Test func `cursors of routines, and cursors that fail, leave the connection in step`() throws {
             try Cluster.run(slaves: 0) { cluster in
                 let driver = try Driver(cluster.master)
-                #expect(try driver.run("BEGIN NOT ATOMIC DECLARE c CURSOR FOR SELECT 1; OPEN c; SELECT 2; END") == ["2"])
-                let failing = try driver.prepare("SELECT 1 FROM (SELECT 1 AS v) AS t WHERE v=(SELECT 1 UNION SELECT 2)", fetching: 1)
-                #expect(throws: DriverError(number: 1242, state: "21000", text: "Subquery returns more than 1 row")) { try failing.run() }
+                #expect(
+                    try driver.run("BEGIN NOT ATOMIC DECLARE c CURSOR FOR SELECT 1; OPEN c; SELECT 2; END") == ["2"]
+                )
+                let failing = try driver.prepare(
+                    "SELECT 1 FROM (SELECT 1 AS v) AS t WHERE v=(SELECT 1 UNION SELECT 2)",
+                    fetching: 1
+                )
+                #expect(throws: DriverError(number: 1242, state: "21000", text: "Subquery returns more than 1 row")) {
+                    try failing.run()
+                }
                 #expect(try driver.run("SELECT 3") == ["3"])
             }
         }
 
         @Test func `what was set before another statement of the text failed, holds for later sessions`() throws {
-            try Cluster.withAccounts(slaves: 0, making: ["GRANT ALL ON *.* TO a@localhost IDENTIFIED BY 'a'"]) { cluster in
+            try Cluster.withAccounts(slaves: 0, making: ["GRANT ALL ON *.* TO a@localhost IDENTIFIED BY 'a'"]) {
+                cluster in
                 let driver = try Driver(cluster.master, user: "a", password: "a", flags: Driver.multiStatements)
                 try driver.refused(1049, "SET GLOBAL sql_mode='NO_ZERO_DATE'; USE nowhere")
-                #expect(try Driver(cluster.master, user: "a", password: "a").run("SELECT @@sql_mode") == ["NO_ZERO_DATE"])
+                #expect(
+                    try Driver(cluster.master, user: "a", password: "a").run("SELECT @@sql_mode") == ["NO_ZERO_DATE"]
+                )
             }
         }
 
-        @Test func `a session begins with what was set for the server, and reads dynamic SQL under any collation`() throws {
+        @Test func `a session begins with what was set for the server, and reads dynamic SQL under any collation`()
+            throws
+        {
             try Cluster.run(slaves: 0) { cluster in
                 let driver = try Driver(cluster.master)
                 let before = try driver.run("SELECT @@sql_mode")
@@ -68,11 +81,18 @@ extension LongTier {
                 try driver.run("SET GLOBAL sql_mode='ANSI_QUOTES'")
                 #expect(try Driver(cluster.master).run(#"SELECT @@sql_mode, "x""#) == ["NO_ZERO_DATE|x"])
                 try driver.reset()
-                #expect(try driver.run("SELECT @@sql_mode, @@lock_wait_timeout") == ["NO_ZERO_DATE|77"], "a new one, too")
+                #expect(
+                    try driver.run("SELECT @@sql_mode, @@lock_wait_timeout") == ["NO_ZERO_DATE|77"],
+                    "a new one, too"
+                )
                 try driver.run("SET lock_wait_timeout=9")
                 let connections = "SELECT ID FROM information_schema.PROCESSLIST WHERE USER='ddbnode_client'"
-                for id in try cluster.master.root(connections).split(separator: "\n") { _ = cluster.master.mariadb("KILL \(id)") }
-                try waitUntil("the database has ended the idle connection") { try cluster.master.root(connections) == "" }
+                for id in try cluster.master.root(connections).split(separator: "\n") {
+                    _ = cluster.master.mariadb("KILL \(id)")
+                }
+                try waitUntil("the database has ended the idle connection") {
+                    try cluster.master.root(connections) == ""
+                }
                 #expect(try driver.run("SELECT @@lock_wait_timeout") == ["9"])
                 try driver.run("SET NAMES utf8 COLLATE utf8_unicode_ci")
                 try driver.run("SET @q='SELECT 1'")
@@ -89,7 +109,9 @@ extension LongTier {
                     try driver.refused(1227, #"SELECT '\', LOAD_FILE('/etc/hostname') #'"#)
                     #expect(try driver.run(#"SELECT '\', @@unique_checks"#) == [#"\|1"#])
                     try driver.refused(1064, "EXECUTE IMMEDIATE 'SET @@sql_mode=1'")
-                    #expect(try driver.run("SELECT LENGTH('\(String(repeating: "a", count: 1 << 24))')") == ["\(1 << 24)"])
+                    #expect(
+                        try driver.run("SELECT LENGTH('\(String(repeating: "a", count: 1 << 24))')") == ["\(1 << 24)"]
+                    )
                 }
             }
         }

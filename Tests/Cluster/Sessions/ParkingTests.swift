@@ -13,7 +13,9 @@ extension ClusterTier {
                 try client.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)")
                 try client.ok("CREATE FUNCTION d.sets() RETURNS INT BEGIN SET @x = 5; RETURN 1; END")
                 try client.ok("CREATE FUNCTION d.hides() RETURNS INT BEGIN SELECT 6 INTO @y; RETURN 1; END")
-                try client.ok("CREATE FUNCTION d.writes() RETURNS INT BEGIN INSERT INTO d.t (v) VALUES (9); RETURN 1; END")
+                try client.ok(
+                    "CREATE FUNCTION d.writes() RETURNS INT BEGIN INSERT INTO d.t (v) VALUES (9); RETURN 1; END"
+                )
                 try client.ok("CREATE FUNCTION d.locks() RETURNS INT RETURN GET_LOCK('within', 0)")
                 try client.ok("CREATE SEQUENCE d.s")
                 try client.ok("CREATE TABLE d.numbered (id INT DEFAULT NEXT VALUE FOR d.s, v INT)")
@@ -50,7 +52,8 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a statement on a privileged connection replaces the session's warnings if it uses a table`() throws {
+        @Test func `a statement on a privileged connection replaces the session's warnings if it uses a table`() throws
+        {
             try run { node in
                 let client = try node.connect()
                 for (sql, warningCount) in [("FLUSH TABLE d.t", 0), ("FLUSH LOGS", 3)] {
@@ -71,9 +74,15 @@ extension ClusterTier {
                 try a.ok("CREATE PROCEDURE d.t() SET @x = 1")
                 try a.ok("CREATE FUNCTION d.v() RETURNS INT BEGIN SET@x=1; RETURN 1; END")
                 try a.ok("CREATE FUNCTION d.`ä`() RETURNS INT RETURN @n := 1")
-                try a.ok("CREATE FUNCTION d.reads_only() RETURNS INT RETURN @x = 1 AND COALESCE(@x, 0) >= 1 AND @@autocommit = 1 AND 'a@b' = '%@%'")
+                try a.ok(
+                    """
+                    CREATE FUNCTION d.reads_only() RETURNS INT RETURN @x = 1 AND COALESCE(@x, 0) >= 1 AND @@autocommit \
+                    = 1 AND 'a@b' = '%@%'
+                    """
+                )
                 let cases = [
-                    ("sets", "@x", "5"), ("hides", "@y", "6"), ("passes", "@z", "7"), ("nests", "@y", "6"), ("counts", "@n", "8"), ("v", "@x", "1"),
+                    ("sets", "@x", "5"), ("hides", "@y", "6"), ("passes", "@z", "7"), ("nests", "@y", "6"),
+                    ("counts", "@n", "8"), ("v", "@x", "1"),
                 ]
                 for database in [nil, "d"] {
                     for (function, variable, value) in cases {
@@ -100,14 +109,20 @@ extension ClusterTier {
                 for sql in [
                     "CREATE PROCEDURE fixes_time() SET timestamp = 1000", "SET sql_mode = ORACLE",
                     "CREATE PACKAGE counter AS FUNCTION up RETURN INT; END",
-                    "CREATE PACKAGE BODY counter AS n INT := 0; FUNCTION up RETURN INT AS BEGIN n := n + 1; RETURN n; END; END",
+                    """
+                    CREATE PACKAGE BODY counter AS n INT := 0; FUNCTION up RETURN INT AS BEGIN n := n + 1; RETURN n; \
+                    END; END
+                    """,
                     "CREATE FUNCTION counts RETURN INT AS BEGIN RETURN counter.up(); END",
                 ] { try owner.run(sql) }
                 let long = "@" + String(repeating: "v", count: 70)
                 let cases = [
-                    (["CALL fixes_time()"], "SELECT UNIX_TIMESTAMP()", "1000"), (["DO counts()"], "SELECT counts()", "2"),
-                    (["SET \(long) = 3"], "SELECT \(long)", "3"),
-                    (["SET sql_auto_is_null = 1", "INSERT INTO t (v) VALUES (4)"], "SELECT v FROM t WHERE id IS NULL", "4"),
+                    (["CALL fixes_time()"], "SELECT UNIX_TIMESTAMP()", "1000"),
+                    (["DO counts()"], "SELECT counts()", "2"), (["SET \(long) = 3"], "SELECT \(long)", "3"),
+                    (
+                        ["SET sql_auto_is_null = 1", "INSERT INTO t (v) VALUES (4)"],
+                        "SELECT v FROM t WHERE id IS NULL", "4"
+                    ),
                     (["SET profiling = 1", "DO 5"], "SELECT COUNT(*) > 0 FROM information_schema.PROFILING", "1"),
                 ]
                 for (statements, question, answer) in cases {
@@ -144,7 +159,9 @@ extension ClusterTier {
                 #expect(try a.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"] == "1")
                 // Neither touches what the connection it takes holds.
                 func inUse(_ count: Int) throws {
-                    try waitUntil("\(count) connections in use") { try a.rows(".status").contains("pool.in_use|\(count)") }
+                    try waitUntil("\(count) connections in use") {
+                        try a.rows(".status").contains("pool.in_use|\(count)")
+                    }
                 }
                 try b.ask("SELECT SLEEP(2)")
                 try inUse(1)
@@ -165,7 +182,9 @@ extension ClusterTier {
                 #expect(try b.value("SELECT SETVAL(d.s, 500)") == "500")
                 for other in [try node.connect(), try node.connect()] {
                     try other.ok("SELECT 1")
-                    for sql in ["SELECT LASTVAL(d.s)", "SELECT PREVIOUS VALUE FOR d.s"] { #expect(try other.value(sql) == nil) }
+                    for sql in ["SELECT LASTVAL(d.s)", "SELECT PREVIOUS VALUE FOR d.s"] {
+                        #expect(try other.value(sql) == nil)
+                    }
                 }
                 try a.ok("SELECT 1")
                 #expect(try a.rows("SELECT LASTVAL(d.s), PREVIOUS VALUE FOR d.s") == ["\(own)|\(own)"])
@@ -224,7 +243,9 @@ extension ClusterTier {
                     // The function is of their own database: where it is of another, the server tells of a change.
                     for client in [a, b, c] { try client.ok("USE d") }
                     try a.ok(sql)
-                    for client in [b, c, b] { #expect(try client.value("SELECT IS_FREE_LOCK('within')") == "0", "\(sql)") }
+                    for client in [b, c, b] {
+                        #expect(try client.value("SELECT IS_FREE_LOCK('within')") == "0", "\(sql)")
+                    }
                     a.close()
                     try waitUntil("the lock is free") { try node.root("SELECT IS_FREE_LOCK('within')").contains("1") }
                     try b.ok(sql)
@@ -293,30 +314,40 @@ extension ClusterTier {
         }
 
         @Test func `a slave that falls behind still answers for its own statement's diagnostics`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) { cluster in
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) {
+                cluster in
                 let sessions = try (0..<6).map { _ in try Driver(cluster.slave(1), database: "d") }
                 let (counting, warned, blocker, writer) = (sessions[0], sessions[1], sessions[2], sessions[3])
                 let (joining, reading) = (sessions[4], sessions[5])
-                for driver in [counting, joining, reading] { try driver.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1") }
+                for driver in [counting, joining, reading] {
+                    try driver.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1")
+                }
                 try warned.run("SELECT 1/0")
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM t"] { try blocker.run(sql) }
                 try writer.run("TRUNCATE t")
                 #expect(try counting.run("SELECT FOUND_ROWS() AS total") == ["5"])
                 #expect(try warned.run("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
                 #expect(try reading.run("SELECT ROW_COUNT() AS changed") == ["-1"])
-                let error = #expect(throws: DriverError.self) { try joining.run("SELECT FOUND_ROWS(), COUNT(*) FROM t") }
+                let error = #expect(throws: DriverError.self) {
+                    try joining.run("SELECT FOUND_ROWS(), COUNT(*) FROM t")
+                }
                 #expect(error?.text.contains("STALE-READ") == true, "\(error)")
             }
         }
 
         @Test func `a write in a slave's snapshot cannot use the slave's diagnostics`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) { cluster in
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) {
+                cluster in
                 let driver = try Driver(cluster.slave(1), database: "d")
-                let counting = ["START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT SQL_CALC_FOUND_ROWS seq FROM six LIMIT 1"]
+                let counting = [
+                    "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT SQL_CALC_FOUND_ROWS seq FROM six LIMIT 1",
+                ]
                 let insert = "INSERT INTO t VALUES (FOUND_ROWS())"
                 for sql in counting + [insert, "COMMIT"] { try driver.run(sql) }
                 // A snapshot runs on the slave only if the session has chosen this level, as a dump does.
-                for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"] + counting { try driver.run(sql) }
+                for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"] + counting {
+                    try driver.run(sql)
+                }
                 try driver.refused(1105, insert)
                 try driver.run("COMMIT")
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "6")
@@ -373,7 +404,9 @@ extension ClusterTier {
                     for (number, wanted) in wanted.enumerated() {
                         let reply = try client.reply()
                         #expect(
-                            reply.error?.code ?? reply.rows.first?.first ?? nil == wanted, "\(node.name), request \(number): \(reply.explanation)")
+                            reply.error?.code ?? reply.rows.first?.first ?? nil == wanted,
+                            "\(node.name), request \(number): \(reply.explanation)"
+                        )
                     }
                     #expect(try client.value("SELECT 'end'") == "end")
                 }

@@ -9,19 +9,31 @@ extension LongTier {
 
         @Test func `a setting is evaluated once, wherever it is made, and survives a change of master`() throws {
             try Cluster.runWithSchema([Self.table]) { cluster in
-                let read = "SELECT @@time_zone, @@sql_select_limit, @@div_precision_increment, @@tx_isolation, DATABASE(), '\\' FROM seq_1_to_1"
+                let read =
+                    """
+                    SELECT @@time_zone, @@sql_select_limit, @@div_precision_increment, @@tx_isolation, DATABASE(), \
+                    '\\' FROM seq_1_to_1
+                    """
                 let drivers = try cluster.nodes.map { try Driver($0) }
                 var expected: [[String]] = []
                 for driver in drivers {
                     try driver.prepare("SET time_zone = ?").run(["+05:00"])
                     try driver.run("SET sql_select_limit = CAST(1000 + RAND() * 1000000 AS UNSIGNED)")
                     // These run on the master.
-                    for sql in ["SET autocommit = 0", "USE d", "SET div_precision_increment = 3 + 4, sql_mode = CONCAT('NO_BACKSLASH', '_ESCAPES')"] {
+                    for sql in [
+                        "SET autocommit = 0", "USE d",
+                        "SET div_precision_increment = 3 + 4, sql_mode = CONCAT('NO_BACKSLASH', '_ESCAPES')",
+                    ] {
                         try driver.run(sql)
                     }
-                    for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET autocommit = 1"] { try driver.run(sql) }
+                    for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET autocommit = 1"] {
+                        try driver.run(sql)
+                    }
                     expected.append(try driver.run(read))
-                    #expect(expected.last?.first?.wholeMatch(of: /\+05:00\|\d+\|7\|READ-COMMITTED\|d\|\\/) != nil, "\(expected)")
+                    #expect(
+                        expected.last?.first?.wholeMatch(of: /\+05:00\|\d+\|7\|READ-COMMITTED\|d\|\\/) != nil,
+                        "\(expected)"
+                    )
                     #expect(try driver.run(read + " FOR UPDATE") == expected.last)
                     try driver.run("SET autocommit = 0")
                 }
@@ -54,16 +66,29 @@ extension LongTier {
                     nonisolated(unsafe) let driver = try Driver(node, database: "d")
                     let id = driver.threadID
                     #expect(id < 1 << 31)
-                    #expect(try driver.run("SELECT CONNECTION_ID()") + driver.run("SELECT CONNECTION_ID() FROM t FOR UPDATE") == ["\(id)", "\(id)"])
+                    #expect(
+                        try driver.run("SELECT CONNECTION_ID()")
+                            + driver.run("SELECT CONNECTION_ID() FROM t FOR UPDATE") == ["\(id)", "\(id)"]
+                    )
                     #expect(try driver.prepare("SELECT CONNECTION_ID()").run() == ["\(id)"])
-                    #expect(try killer.run("SHOW PROCESSLIST").contains { $0.hasPrefix("\(id)|") && $0.contains("|d|Sleep|") })
+                    #expect(
+                        try killer.run("SHOW PROCESSLIST").contains {
+                            $0.hasPrefix("\(id)|") && $0.contains("|d|Sleep|")
+                        }
+                    )
 
                     try driver.run("SELECT GET_LOCK('job', 0)")
                     #expect(try killer.run("SELECT IS_FREE_LOCK('job'), IS_USED_LOCK('job')") == ["0|\(id)"])
-                    #expect(try driver.run("SELECT IS_USED_LOCK('job') = CONNECTION_ID(), RELEASE_LOCK('job')") == ["1|1"])
+                    #expect(
+                        try driver.run("SELECT IS_USED_LOCK('job') = CONNECTION_ID(), RELEASE_LOCK('job')") == ["1|1"]
+                    )
 
                     let write = Background { _ = try driver.refused(1317, "UPDATE t SET v = 1 + SLEEP(20)") }
-                    let running = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'UPDATE t%' AND STATE = 'User sleep'"
+                    let running =
+                        """
+                        SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'UPDATE t%' AND STATE = 'User \
+                        sleep'
+                        """
                     try waitUntil("the write is listed") { try killer.run(running) == ["\(id)"] }
                     try killer.prepare("KILL QUERY ?").run(["\(id)"])
                     try write.value()
@@ -77,13 +102,16 @@ extension LongTier {
 
         @Test func `an account without PROCESS sees only its own sessions`() throws {
             try Cluster.withAccounts(making: [
-                "CREATE USER one IDENTIFIED BY 'p'", "CREATE USER every IDENTIFIED BY 'p'", "GRANT PROCESS ON *.* TO every",
+                "CREATE USER one IDENTIFIED BY 'p'", "CREATE USER every IDENTIFIED BY 'p'",
+                "GRANT PROCESS ON *.* TO every",
             ]) {
                 cluster in
                 let (one, every) = (
-                    try Driver(cluster.slave(1), user: "one", password: "p"), try Driver(cluster.master, user: "every", password: "p")
+                    try Driver(cluster.slave(1), user: "one", password: "p"),
+                    try Driver(cluster.master, user: "every", password: "p")
                 )
-                let users = "SELECT DISTINCT USER FROM information_schema.PROCESSLIST WHERE USER IN ('one', 'every') ORDER BY 1"
+                let users =
+                    "SELECT DISTINCT USER FROM information_schema.PROCESSLIST WHERE USER IN ('one', 'every') ORDER BY 1"
                 #expect(try one.run(users) == ["one"])
                 #expect(try every.run(users) == ["every", "one"])
             }
@@ -91,10 +119,15 @@ extension LongTier {
 
         @Test func `a slave's session is writable, and sees the writes of the node's other sessions`() throws {
             try Cluster.runWithSchema([Self.table, "CREATE TABLE blocked (i INT PRIMARY KEY)"]) { cluster in
-                let (writer, reader) = (try Driver(cluster.slave(1), database: "d"), try Driver(cluster.slave(1), database: "d"))
+                let (writer, reader) = (
+                    try Driver(cluster.slave(1), database: "d"), try Driver(cluster.slave(1), database: "d")
+                )
                 #expect(try reader.run("SELECT @@GLOBAL.read_only, @@SESSION.tx_read_only") == ["0|0"])
                 #expect(
-                    try reader.run("SHOW VARIABLES WHERE Variable_name IN ('read_only', 'tx_read_only')") == ["read_only|OFF", "tx_read_only|OFF"])
+                    try reader.run("SHOW VARIABLES WHERE Variable_name IN ('read_only', 'tx_read_only')") == [
+                        "read_only|OFF", "tx_read_only|OFF",
+                    ]
+                )
                 try reader.run("SET @@session.tx_read_only = 1")
                 #expect(try reader.run("SELECT @@tx_read_only") == ["1"])
                 try reader.refused(1792, "INSERT INTO t (v) VALUES (0)")
@@ -107,20 +140,31 @@ extension LongTier {
                 let blocker = try Driver(cluster.slave(1), database: "d")
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM blocked"] { try blocker.run(sql) }
                 for sql in ["ALTER TABLE blocked ADD j INT", "INSERT INTO t (v) VALUES (1000)"] { try writer.run(sql) }
-                #expect(try reader.run("SELECT MAX(v) FROM t") + writer.run("SELECT MAX(v) FROM t") == ["1000", "1000"])
+                #expect(
+                    try reader.run("SELECT MAX(v) FROM t") + writer.run("SELECT MAX(v) FROM t") == ["1000", "1000"]
+                )
                 #expect(try blocker.run("SELECT MAX(v) FROM t") == ["200"])
             }
         }
 
         @Test func `a dump's snapshot and the binlog position are the slave's own`() throws {
-            try Cluster.runWithSchema([Self.table, "INSERT INTO t (v) VALUES (1)", "FLUSH BINARY LOGS", "FLUSH BINARY LOGS"]) { cluster in
+            try Cluster.runWithSchema([
+                Self.table, "INSERT INTO t (v) VALUES (1)", "FLUSH BINARY LOGS", "FLUSH BINARY LOGS",
+            ]) { cluster in
                 let slave = cluster.slave(2)
-                let begin = ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */"]
-                let (dump, writer, replica) = (try Driver(slave, database: "d"), try Driver(slave, database: "d"), try Driver(slave))
+                let begin = [
+                    "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+                    "START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */",
+                ]
+                let (dump, writer, replica) = (
+                    try Driver(slave, database: "d"), try Driver(slave, database: "d"), try Driver(slave)
+                )
                 try replica.run("SET autocommit = 0")
                 // A slave rotates its binlog by itself.
                 func ownFile() throws -> Substring { try slave.root("SHOW MASTER STATUS").prefix { !$0.isWhitespace } }
-                let (before, file, after) = (try ownFile(), try replica.run("SHOW MASTER STATUS")[0].prefix { $0 != "|" }, try ownFile())
+                let (before, file, after) = (
+                    try ownFile(), try replica.run("SHOW MASTER STATUS")[0].prefix { $0 != "|" }, try ownFile()
+                )
                 #expect((before...after).contains(file))
                 #expect(!replica.isAutocommit)
 
@@ -133,21 +177,26 @@ extension LongTier {
                 try cluster.switchOver(to: cluster.slave(1))
                 #expect(try dump.run("SELECT v FROM t") == ["1"])
                 try dump.refused(1213, "INSERT INTO t (v) VALUES (4)")
-                for sql in ["ROLLBACK"] + begin + ["SELECT v FROM t", "INSERT INTO t (v) VALUES (4)", "COMMIT"] { try dump.run(sql) }
+                for sql in ["ROLLBACK"] + begin + ["SELECT v FROM t", "INSERT INTO t (v) VALUES (4)", "COMMIT"] {
+                    try dump.run(sql)
+                }
                 #expect(try dump.run("SELECT v FROM t") == ["1", "3", "4"])
             }
         }
 
         @Test func `a session keeps its connection only while it has state`() throws {
             let routines = [
-                "CREATE PROCEDURE plain() INSERT INTO t (v) VALUES (1), (2)", "CREATE PROCEDURE assigns() SELECT 7 INTO @kept",
-                "CREATE PROCEDURE nested() CALL assigns()",
+                "CREATE PROCEDURE plain() INSERT INTO t (v) VALUES (1), (2)",
+                "CREATE PROCEDURE assigns() SELECT 7 INTO @kept", "CREATE PROCEDURE nested() CALL assigns()",
             ]
             try Cluster.runWithSchema([Self.table] + routines, ["pool": #"{"connectionsMax": 6}"#]) { cluster in
                 let histories = [
-                    ["CALL plain()"], ["SELECT GET_LOCK('a', 0)", "SELECT GET_LOCK('a', 0)", "SELECT RELEASE_LOCK('a')", "DO RELEASE_LOCK('a')"],
-                    ["CREATE TEMPORARY TABLE x (i INT)", "DROP TABLE x"], ["SET TRANSACTION READ ONLY", "BEGIN", "COMMIT"],
-                    ["SELECT CONNECTION_ID()"],
+                    ["CALL plain()"],
+                    [
+                        "SELECT GET_LOCK('a', 0)", "SELECT GET_LOCK('a', 0)", "SELECT RELEASE_LOCK('a')",
+                        "DO RELEASE_LOCK('a')",
+                    ], ["CREATE TEMPORARY TABLE x (i INT)", "DROP TABLE x"],
+                    ["SET TRANSACTION READ ONLY", "BEGIN", "COMMIT"], ["SELECT CONNECTION_ID()"],
                 ]
                 var idle: [Driver] = []
                 for history in histories + histories {
@@ -186,12 +235,16 @@ extension LongTier {
             try Cluster.runWithSchema([]) { cluster in
                 func requireDisconnected(_ holders: [Driver], locks: [String]) throws {
                     let other = try Driver(cluster.slave(2))
-                    for lock in locks { try waitUntil("\(lock) is free") { (try? other.run("SELECT GET_LOCK('\(lock)', 0)")) == ["1"] } }
+                    for lock in locks {
+                        try waitUntil("\(lock) is free") { (try? other.run("SELECT GET_LOCK('\(lock)', 0)")) == ["1"] }
+                    }
                     // A ping is answered by the node itself, so it fails only on a closed connection.
                     for holder in holders { #expect(throws: DriverError.self) { try holder.ping() } }
                 }
                 let holders = try cluster.nodes.map { try Driver($0) }
-                for (number, holder) in holders.enumerated() { #expect(try holder.run("SELECT GET_LOCK('l\(number)', 0)") == ["1"]) }
+                for (number, holder) in holders.enumerated() {
+                    #expect(try holder.run("SELECT GET_LOCK('l\(number)', 0)") == ["1"])
+                }
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireDisconnected(holders, locks: ["l0", "l1", "l2"])
 
@@ -209,7 +262,9 @@ extension LongTier {
                 let worker = Background {
                     var count = 0
                     while count < 100_000, !isEnding.withLock({ $0 }) {
-                        for sql in ["SELECT GET_LOCK('job', 0)", "INSERT INTO t VALUES ()", "SELECT RELEASE_LOCK('job')"] { try driver.run(sql) }
+                        for sql in [
+                            "SELECT GET_LOCK('job', 0)", "INSERT INTO t VALUES ()", "SELECT RELEASE_LOCK('job')",
+                        ] { try driver.run(sql) }
                         count += 1
                     }
                     return count
@@ -229,14 +284,24 @@ extension LongTier {
             try Cluster.runWithSchema([]) { cluster in
                 let port = Ports.next()
                 let socket = "\(cluster.root)/slave3/sql"
-                let node = try cluster.add("slave3", ["mysql": #"{"listen": "off", "socket": "\#(socket)", "masterListen": "127.0.0.1:\#(port)"}"#])
+                let node = try cluster.add(
+                    "slave3",
+                    ["mysql": #"{"listen": "off", "socket": "\#(socket)", "masterListen": "127.0.0.1:\#(port)"}"#]
+                )
                 try node.launch()
                 try node.waitUntilServing()
-                #expect(try Driver(node).refused(1227, "DROP TABLE d.t").contains("127.0.0.1:\(port), this node's master port"))
+                #expect(
+                    try Driver(node).refused(1227, "DROP TABLE d.t").contains(
+                        "127.0.0.1:\(port), this node's master port"
+                    )
+                )
 
                 let driver = try Driver(socket: nil, port: port)
                 #expect(try driver.run("SELECT @@port, @@socket, @@read_only") == ["\(port)||0"])
-                for sql in ["CREATE DATABASE m", "USE m", "SET time_zone = '+03:00'", "CREATE TABLE t (a INT, b INT)", "CREATE USER migrated"] {
+                for sql in [
+                    "CREATE DATABASE m", "USE m", "SET time_zone = '+03:00'", "CREATE TABLE t (a INT, b INT)",
+                    "CREATE USER migrated",
+                ] {
                     try driver.run(sql)
                 }
                 try driver.refused(1227, "SET sql_log_bin = 0")
@@ -244,7 +309,9 @@ extension LongTier {
                 try driver.run("ALTER TABLE t DROP COLUMN b")
                 cluster.slave(1).kill()
                 let leader = try cluster.waitForLeader()
-                #expect(try driver.run("SELECT @@server_id, @@time_zone") == ["\(leader.root("SELECT @@server_id"))|+03:00"])
+                #expect(
+                    try driver.run("SELECT @@server_id, @@time_zone") == ["\(leader.root("SELECT @@server_id"))|+03:00"]
+                )
                 for sql in ["DROP TABLE t", "DROP DATABASE m", "DROP USER migrated", "USE d"] { try driver.run(sql) }
             }
         }

@@ -34,7 +34,10 @@ extension ClusterTier {
                     #expect(try client.rows("SELECT * FROM tmp") == ["7"], "\(node.name)")
                     try client.ok("DROP TEMPORARY TABLE tmp")
                     #expect(try client.value("SELECT GET_LOCK('l', 1)") == "1")
-                    #expect(try cluster.master.connect().value("SELECT GET_LOCK('l', 0)") == "0", "\(node.name): the lock is the cluster's")
+                    #expect(
+                        try cluster.master.connect().value("SELECT GET_LOCK('l', 0)") == "0",
+                        "\(node.name): the lock is the cluster's"
+                    )
                     #expect(try client.value("SELECT RELEASE_LOCK('l')") == "1")
                     try client.ok("LOCK TABLES t WRITE")
                     try client.ok("INSERT INTO t (v) VALUES (3)")
@@ -52,7 +55,10 @@ extension ClusterTier {
                     let before = try other.value(count)
                     try client.ok("BEGIN")
                     try client.ok("INSERT INTO d.t (v) VALUES (10)")
-                    #expect(try client.value("SELECT v FROM d.t WHERE v = 10") == "10", "\(node.name): its own writes are seen")
+                    #expect(
+                        try client.value("SELECT v FROM d.t WHERE v = 10") == "10",
+                        "\(node.name): its own writes are seen"
+                    )
                     #expect(try other.value(count) == before)
                     try client.ok("ROLLBACK")
                     #expect(try client.value(count) == before)
@@ -129,12 +135,16 @@ extension ClusterTier {
                 let slave = cluster.slave(1)
                 let lock = "LOCK TABLES d.t READ; SELECT SLEEP(4)"
                 let socket = slave.socket
-                let holder = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                let holder = Background {
+                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
+                }
                 try waitUntil("the table is locked") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(4)") }
                 try client.ok("INSERT INTO d.t (v) VALUES (1000)")
                 #expect(try client.value("SELECT COUNT(*) FROM d.t WHERE v = 1000") == "1")
                 #expect(try holder.value() == 0)
-                try waitUntil("it is applied") { try client.run("SELECT COUNT(*) FROM d.t WHERE v = 1000").rows == [["1"]] }
+                try waitUntil("it is applied") {
+                    try client.run("SELECT COUNT(*) FROM d.t WHERE v = 1000").rows == [["1"]]
+                }
             }
         }
 
@@ -154,7 +164,11 @@ extension ClusterTier {
                 for node in cluster.nodes {
                     let client = try node.connect()
                     try client.send(
-                        (0..<500).map { $0 % 7 == 0 ? ".ping\n" : $0 % 50 == 1 ? "INSERT INTO d.t (v) VALUES (\($0))\n" : "SELECT \($0)\n" }.joined())
+                        (0..<500).map {
+                            $0 % 7 == 0
+                                ? ".ping\n" : $0 % 50 == 1 ? "INSERT INTO d.t (v) VALUES (\($0))\n" : "SELECT \($0)\n"
+                        }.joined()
+                    )
                     client.finishSending()
                     for number in 0..<500 {
                         let reply = try client.reply()
@@ -182,7 +196,8 @@ extension ClusterTier {
                     try cluster.master.connect().ok("INSERT INTO d.t (id, v) VALUES (5000, 78)")
                     try cluster.master.connect().ok("DELETE FROM d.t WHERE id = 5000")
 
-                    let sleepers = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP(3000)%'"
+                    let sleepers =
+                        "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP(3000)%'"
                     let sleeper = try node.connect()
                     try sleeper.ask("SELECT SLEEP(3000)")
                     let local = try node.connect()
@@ -198,12 +213,17 @@ extension ClusterTier {
                 for node in cluster.nodes {
                     let client = try node.connect()
                     try client.send(
-                        ".format json\nSELECT 1 AS a, NULL AS n, 'x' AS s, 12345678901234567890.5 AS d, x'00FF' AS b\nSELEC\nINSERT INTO d.t (v) VALUES (1)\n"
+                        """
+                        .format json\nSELECT 1 AS a, NULL AS n, 'x' AS s, 12345678901234567890.5 AS d, x'00FF' AS \
+                        b\nSELEC\nINSERT INTO d.t (v) VALUES (1)\n
+                        """
                     )
                     #expect(try client.line() == #"{"ok":{"format":"json"}}"#)
                     let rows = try client.line()
                     #expect(rows.contains(#""rows":[[1,null,"x",12345678901234567890.5,"AP8="]]"#), "\(rows)")
-                    #expect(try client.line().hasPrefix(#"{"error":{"code":"UNKNOWN-STATEMENT","state":"42000","message":"#))
+                    #expect(
+                        try client.line().hasPrefix(#"{"error":{"code":"UNKNOWN-STATEMENT","state":"42000","message":"#)
+                    )
                     #expect(try client.line().hasPrefix(#"{"ok":{"affected":1,"insert_id":"#))
                 }
             }

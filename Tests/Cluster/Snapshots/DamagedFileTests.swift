@@ -5,7 +5,9 @@ import Testing
 extension LongTier {
     /// A disk that lost a part of what a node keeps.
     @Suite struct DamagedFileTests {
-        private static let automatic = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#]
+        private static let automatic = [
+            "failover": #"{"mode": "automatic", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#
+        ]
 
         /// What is done to the journal of a node that is down.
         enum Loss: String, CaseIterable {
@@ -13,8 +15,12 @@ extension LongTier {
 
             func happens(to node: NodeProcess) throws {
                 let journal = node.data + "/journal"
-                let newest = Processes.shell("ls \(journal)/journal.* | tail -n 1").output.split(separator: "\n").first.map(String.init) ?? ""
-                let bytes = Processes.shell("mariadb-binlog \(newest) 2>/dev/null | grep -o '^# at [0-9]*' | tail -n 1").output
+                let newest =
+                    Processes.shell("ls \(journal)/journal.* | tail -n 1").output.split(separator: "\n").first.map(
+                        String.init
+                    ) ?? ""
+                let bytes = Processes.shell("mariadb-binlog \(newest) 2>/dev/null | grep -o '^# at [0-9]*' | tail -n 1")
+                    .output
                 let end = try #require(Int(bytes.split(separator: " ").last?.filter(\.isNumber) ?? ""))
                 switch self {
                 case .bitFlipped: try flip(newest, end / 2)
@@ -54,7 +60,8 @@ extension LongTier {
             for row in 0..<rows { try client.ok("INSERT INTO d.t VALUES (\(row))") }
         }
 
-        @Test(arguments: Loss.allCases) func `what a damaged node acknowledged is not lost in an election, and it mends itself`(loss: Loss) throws {
+        @Test(arguments: Loss.allCases)
+        func `what a damaged node acknowledged is not lost in an election, and it mends itself`(loss: Loss) throws {
             try run { cluster in
                 try write(100, cluster)
                 let (old, damaged, behind) = (cluster.master, cluster.slave(1), cluster.slave(2))
@@ -62,11 +69,16 @@ extension LongTier {
                 old.kill()
                 try loss.happens(to: damaged)
                 for node in [damaged, behind] { try node.launch() }
-                try waitUntil("it says so") { damaged.logText.contains("this node's log ends before what it once acknowledged") }
+                try waitUntil("it says so") {
+                    damaged.logText.contains("this node's log ends before what it once acknowledged")
+                }
                 let health = try damaged.status("health")
                 #expect(health.contains("it acknowledged up to 0-1-10"), "\(health)")
                 #expect(health.contains("has lost a part of its log"))
-                #expect(loss == .tailCut || loss == .folderGone || damaged.logs("the journal is damaged: it ends before the damage now"))
+                #expect(
+                    loss == .tailCut || loss == .folderGone
+                        || damaged.logs("the journal is damaged: it ends before the damage now")
+                )
                 // The other one asks for votes meanwhile, some times in each timeout.
                 let deadline = ContinuousClock.now + .seconds(5)
                 while ContinuousClock.now < deadline { try #require(cluster.leader == nil) }
@@ -75,12 +87,15 @@ extension LongTier {
                 #expect(master === old, "no other has all of it")
                 for node in cluster.nodes where node !== master {
                     try waitUntil("\(node.name) follows") {
-                        try node.status("link").hasPrefix("receiving") && node.status("applied") == master.status("applied")
+                        try node.status("link").hasPrefix("receiving")
+                            && node.status("applied") == master.status("applied")
                     }
                 }
                 try cluster.requireSameEverywhere()
                 #expect(try damaged.connect().value("SELECT COUNT(*) FROM d.t") == "100")
-                try waitUntil("it is whole again") { damaged.logText.contains("this node has recovered everything it acknowledged") }
+                try waitUntil("it is whole again") {
+                    damaged.logText.contains("this node has recovered everything it acknowledged")
+                }
                 #expect(try damaged.status("journal.damage") == "none")
                 try waitUntil("all is well") { try damaged.status("health").hasPrefix("All is well") }
                 // And as good as any: it can lead.
@@ -97,12 +112,17 @@ extension LongTier {
                 cluster.master.kill()
                 try Loss.bitFlipped.happens(to: damaged)
                 for node in [damaged, behind] { try node.launch() }
-                try waitUntil("it says so") { damaged.logText.contains("this node's log ends before what it once acknowledged") }
+                try waitUntil("it says so") {
+                    damaged.logText.contains("this node's log ends before what it once acknowledged")
+                }
                 #expect(try damaged.status("health").contains(".promote force on the most up-to-date node"))
                 try waitUntil("the other one's database runs") { try behind.status("database") == "up" }
                 try behind.waitUntilServing()
                 let refused = try damaged.connect().run(".promote").error
-                #expect(refused?.message.contains("has lost a part of its log") == true, "\(refused.map { $0.message } ?? "-")")
+                #expect(
+                    refused?.message.contains("has lost a part of its log") == true,
+                    "\(refused.map { $0.message } ?? "-")"
+                )
                 let (other, id) = (try behind.connect().run(".promote").error, try damaged.status("node"))
                 #expect(other?.message.contains("node \(id) ") == true, "\(other.map { $0.message } ?? "-")")
                 let client = try damaged.connect()
@@ -118,7 +138,9 @@ extension LongTier {
             try run { cluster in
                 let old = cluster.master
                 for row in 0..<50 { try old.connect().ok("INSERT INTO d.t VALUES (\(row))") }
-                let binlog = old.data + "/mariadb/" + (try old.root("SHOW MASTER STATUS").split(separator: "\t").first.map(String.init) ?? "")
+                let binlog =
+                    old.data + "/mariadb/"
+                    + (try old.root("SHOW MASTER STATUS").split(separator: "\t").first.map(String.init) ?? "")
                 old.kill()
                 let new = try cluster.waitForLeader()
                 let descriptor = open(binlog, O_RDWR)
@@ -129,13 +151,17 @@ extension LongTier {
                 close(descriptor)
                 try old.launch()
                 try old.waitUntilServing(within: 90)
-                try waitUntil("it has all") { try old.status("applied") == new.status("applied") && old.status("journal.damage") == "none" }
+                try waitUntil("it has all") {
+                    try old.status("applied") == new.status("applied") && old.status("journal.damage") == "none"
+                }
                 #expect(old.logs("the binlog of its database, which was the master's, can't be read"))
                 try cluster.requireSameEverywhere()
             }
         }
 
-        @Test(arguments: ["node.state", "members"]) func `a damaged file of its own stops the node, in words`(name: String) throws {
+        @Test(arguments: ["node.state", "members"]) func `a damaged file of its own stops the node, in words`(
+            name: String
+        ) throws {
             try Cluster.run(slaves: 1) { cluster in
                 try cluster.master.connect().ok("CREATE DATABASE d")
                 try cluster.waitForSlaves()
@@ -143,13 +169,19 @@ extension LongTier {
                 try slave.stop()
                 let path = "\(slave.data)/\(name)"
                 let text = try #require(Files.text(path))
-                for damaged in [text.replacing("voter", with: "vnter").replacing("uuid=", with: "uvid="), String(text.dropLast(1)), nil] {
+                for damaged in [
+                    text.replacing("voter", with: "vnter").replacing("uuid=", with: "uvid="), String(text.dropLast(1)),
+                    nil,
+                ] {
                     if let damaged { try Processes.write(damaged, to: path) } else { unlink(path) }
                     try slave.launch()
                     #expect(try slave.waitForEnd() != 0)
                     #expect(slave.logs("\(path)") && slave.logs("is damaged"), "\(slave.logText)")
                 }
-                try Processes.write(name == "members" ? Files.text("\(cluster.master.data)/members") ?? "" : text, to: path)
+                try Processes.write(
+                    name == "members" ? Files.text("\(cluster.master.data)/members") ?? "" : text,
+                    to: path
+                )
                 try slave.launch()
                 try slave.waitUntilServing()
             }

@@ -6,11 +6,14 @@ extension ClusterTier {
     /// External databases that the binlog can't fill are loaded from other nodes' statements.
     @Suite struct LogicalCopyTests {
         private static let definitions = [
-            "CREATE DATABASE d CHARACTER SET utf8mb4", "USE d", "CREATE TABLE d.t (id INT PRIMARY KEY, v LONGTEXT, b BLOB)",
-            "CREATE TABLE d.log (id INT AUTO_INCREMENT PRIMARY KEY, of INT)", "CREATE TABLE d.kept (id INT PRIMARY KEY) WITH SYSTEM VERSIONING",
-            "CREATE SEQUENCE d.s", "SELECT NEXTVAL(d.s)", "CREATE SQL SECURITY INVOKER VIEW d.few AS SELECT id FROM d.t WHERE id < 10",
+            "CREATE DATABASE d CHARACTER SET utf8mb4", "USE d",
+            "CREATE TABLE d.t (id INT PRIMARY KEY, v LONGTEXT, b BLOB)",
+            "CREATE TABLE d.log (id INT AUTO_INCREMENT PRIMARY KEY, of INT)",
+            "CREATE TABLE d.kept (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE SEQUENCE d.s",
+            "SELECT NEXTVAL(d.s)", "CREATE SQL SECURITY INVOKER VIEW d.few AS SELECT id FROM d.t WHERE id < 10",
             "CREATE TRIGGER d.told AFTER INSERT ON d.t FOR EACH ROW INSERT INTO d.log (of) VALUES (NEW.id)",
-            "CREATE PROCEDURE d.p(IN x INT) BEGIN DELETE FROM d.t WHERE id = x; END", "CREATE FUNCTION d.f(x INT) RETURNS INT RETURN x + 1",
+            "CREATE PROCEDURE d.p(IN x INT) BEGIN DELETE FROM d.t WHERE id = x; END",
+            "CREATE FUNCTION d.f(x INT) RETURNS INT RETURN x + 1",
             "CREATE EVENT d.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM d.t WHERE id < 0",
             "INSERT INTO d.kept VALUES (1)", "UPDATE d.kept SET id = 2",
             "INSERT INTO d.t VALUES (0, 'it''s \\\\ 漢字', x'00010A0D1A5C2722FF')",
@@ -20,7 +23,11 @@ extension ClusterTier {
         private func fill(_ node: NodeProcess) throws {
             let client = try node.connect()
             for sql in Self.definitions { try client.ok(sql) }
-            for part in 0..<3 { try client.ok("INSERT INTO d.t SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300), NULL FROM d.seq_1_to_1000") }
+            for part in 0..<3 {
+                try client.ok(
+                    "INSERT INTO d.t SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300), NULL FROM d.seq_1_to_1000"
+                )
+            }
         }
 
         private func requireFilled(_ cluster: Cluster, _ slave: NodeProcess) throws {
@@ -29,7 +36,9 @@ extension ClusterTier {
             try waitUntil("\(slave.name) follows") { try slave.status("link").hasPrefix("receiving") }
             try cluster.master.connect().ok("REPLACE INTO d.t VALUES (100001, 'after', NULL)")
             try cluster.requireSameEverywhere()
-            for node in cluster.nodes { #expect(Processes.shell("ls \(node.data) | grep -E 'snapshot.sql|copying|loading'").output == "") }
+            for node in cluster.nodes {
+                #expect(Processes.shell("ls \(node.data) | grep -E 'snapshot.sql|copying|loading'").output == "")
+            }
         }
 
         @Test func `an empty one comes up by a logical copy under a writer`() throws {
@@ -51,10 +60,15 @@ extension ClusterTier {
                 // Nobody else is to feed it once its node is gone.
                 if geteuid() == 0 {
                     let fields = try server.root("SHOW SLAVE STATUS").split(separator: "\t")
-                    #expect(try #require(fields.drop { $0 != "ddbnode_relay" }.dropFirst().first.flatMap { Int($0) }) < 1024)
+                    #expect(
+                        try #require(fields.drop { $0 != "ddbnode_relay" }.dropFirst().first.flatMap { Int($0) }) < 1024
+                    )
                 }
                 try slave.stop()
-                #expect(try server.root("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO'") == "0")
+                #expect(
+                    try server.root("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO'")
+                        == "0"
+                )
             }
         }
 
@@ -80,12 +94,16 @@ extension ClusterTier {
         private func holdLoad(_ slave: NodeProcess, _ server: ExternalServer) throws {
             let login = "--defaults-file=\(slave.data)/mariadb.copying/login.cnf"
             let pid = try waitFor("it is loaded", within: 60) {
-                Processes.all().first { Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(login)) ?? false }
+                Processes.all().first {
+                    Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(login)) ?? false
+                }
             }
             try waitUntil("a part is there") {
                 try Processes.hold(pid)
                 // The program locks the table itself: only its name can be asked for.
-                if try server.root("SELECT table_name FROM information_schema.tables WHERE table_schema = 'd' AND table_name = 't'") == "t" {
+                if try server.root(
+                    "SELECT table_name FROM information_schema.tables WHERE table_schema = 'd' AND table_name = 't'"
+                ) == "t" {
                     return true
                 }
                 kill(pid, SIGCONT)
@@ -136,16 +154,29 @@ extension ClusterTier {
                 try fill(cluster.master)
                 try cluster.master.purgeBinlog()
                 let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=2"])
-                try server.root("SET sql_log_bin=0; CREATE DATABASE mine; CREATE TABLE mine.t (id INT PRIMARY KEY); INSERT INTO mine.t VALUES (7)")
+                try server.root(
+                    """
+                    SET sql_log_bin=0; CREATE DATABASE mine; CREATE TABLE mine.t (id INT PRIMARY KEY); INSERT INTO \
+                    mine.t VALUES (7)
+                    """
+                )
                 let slave = try cluster.add("slave1", server.settings)
                 for _ in 0..<2 {
                     try slave.launch()
-                    try waitUntil("it says why") { (try? slave.status("link"))?.contains("not known to be this cluster's (mine)") ?? false }
-                    #expect(try slave.status("link").hasPrefix("needs-snapshot") && slave.status("health").contains("Docs/Troubleshooting.md"))
+                    try waitUntil("it says why") {
+                        (try? slave.status("link"))?.contains("not known to be this cluster's (mine)") ?? false
+                    }
+                    #expect(
+                        try slave.status("link").hasPrefix("needs-snapshot")
+                            && slave.status("health").contains("Docs/Troubleshooting.md")
+                    )
                     try slave.stop()
                 }
                 #expect(try server.root("SELECT id FROM mine.t") == "7")
-                #expect(!slave.logText.contains("taking a snapshot") && !cluster.master.logText.contains("giving a snapshot"))
+                #expect(
+                    !slave.logText.contains("taking a snapshot")
+                        && !cluster.master.logText.contains("giving a snapshot")
+                )
             }
         }
     }

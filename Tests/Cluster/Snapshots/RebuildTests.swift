@@ -14,21 +14,36 @@ struct Damage: Sendable, CustomTestStringConvertible {
 
     static let all = [
         Damage(
-            testDescription: "a row that is updated is gone", onSlave: "SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1",
-            onMaster: "UPDATE d.t SET v = 9 WHERE id = 1", detail: "error_number=1032"),
+            testDescription: "a row that is updated is gone",
+            onSlave: "SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1",
+            onMaster: "UPDATE d.t SET v = 9 WHERE id = 1",
+            detail: "error_number=1032"
+        ),
         Damage(
-            testDescription: "a row is there already", onSlave: "SET sql_log_bin=0; INSERT INTO d.t VALUES (987654321, 55)",
-            onMaster: "INSERT INTO d.t VALUES (987654321, 5)", detail: "error_number=1062"),
+            testDescription: "a row is there already",
+            onSlave: "SET sql_log_bin=0; INSERT INTO d.t VALUES (987654321, 55)",
+            onMaster: "INSERT INTO d.t VALUES (987654321, 5)",
+            detail: "error_number=1062"
+        ),
         Damage(
-            testDescription: "a table is gone", onSlave: "SET sql_log_bin=0; DROP TABLE d.t", onMaster: "INSERT INTO d.t VALUES (5, 5)",
-            detail: "error_number=1146"),
+            testDescription: "a table is gone",
+            onSlave: "SET sql_log_bin=0; DROP TABLE d.t",
+            onMaster: "INSERT INTO d.t VALUES (5, 5)",
+            detail: "error_number=1146"
+        ),
         Damage(
-            testDescription: "a definition does not fit", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t DROP COLUMN v",
-            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT DEFAULT 987654321", detail: "error_number=1054"),
+            testDescription: "a definition does not fit",
+            onSlave: "SET sql_log_bin=0; ALTER TABLE d.t DROP COLUMN v",
+            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT DEFAULT 987654321",
+            detail: "error_number=1054"
+        ),
         Damage(
-            testDescription: "a column has another type", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t MODIFY COLUMN v VARCHAR(20)",
-            onMaster: "INSERT INTO d.t VALUES (5, 5)", detail: "column v of table d.t is varchar, but int in the logged rows",
-            event: "a table has another shape than the master's rows"),
+            testDescription: "a column has another type",
+            onSlave: "SET sql_log_bin=0; ALTER TABLE d.t MODIFY COLUMN v VARCHAR(20)",
+            onMaster: "INSERT INTO d.t VALUES (5, 5)",
+            detail: "column v of table d.t is varchar, but int in the logged rows",
+            event: "a table has another shape than the master's rows"
+        ),
     ]
 }
 
@@ -45,20 +60,30 @@ extension ClusterTier {
 
         @Test func `slaves recover from a savepoint that MariaDB cannot replicate`() throws {
             let schema = [
-                "CREATE TABLE p (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "INSERT INTO p VALUES (1), (2)", "CREATE TABLE j (k INT) ENGINE=Aria",
-                "CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE)",
+                "CREATE TABLE p (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "INSERT INTO p VALUES (1), (2)",
+                "CREATE TABLE j (k INT) ENGINE=Aria",
+                """
+                CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON \
+                UPDATE CASCADE)
+                """,
                 "CREATE TRIGGER g AFTER UPDATE ON c FOR EACH ROW INSERT INTO j VALUES (1)",
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 let client = try cluster.master.connect()
-                for sql in ["BEGIN", "DELETE FROM d.p WHERE id = 1", "SAVEPOINT s", "INSERT INTO d.c VALUES (1, 2)", "COMMIT"] { try client.ok(sql) }
-                for slave in cluster.slaves { try waitUntil("it has the transaction") { (try? slave.root("SELECT COUNT(*) FROM d.c")) == "1" } }
+                for sql in [
+                    "BEGIN", "DELETE FROM d.p WHERE id = 1", "SAVEPOINT s", "INSERT INTO d.c VALUES (1, 2)", "COMMIT",
+                ] { try client.ok(sql) }
+                for slave in cluster.slaves {
+                    try waitUntil("it has the transaction") { (try? slave.root("SELECT COUNT(*) FROM d.c")) == "1" }
+                }
                 try cluster.waitForSlaves()
                 try cluster.requireSameEverywhere()
             }
         }
 
-        @Test(arguments: Damage.all) func `a slave that can't apply a transaction is rebuilt once, and says why`(_ damage: Damage) throws {
+        @Test(arguments: Damage.all) func `a slave that can't apply a transaction is rebuilt once, and says why`(
+            _ damage: Damage
+        ) throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
                 let slave = cluster.slave(1)
@@ -83,7 +108,11 @@ extension ClusterTier {
                 try fill(cluster)
                 let (slave, client) = (cluster.slave(1), try cluster.master.connect())
                 try client.ok("CREATE TABLE d.big (id INT PRIMARY KEY, v LONGTEXT)")
-                for part in 0..<6 { try client.ok("INSERT INTO d.big SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300) FROM d.seq_1_to_1000") }
+                for part in 0..<6 {
+                    try client.ok(
+                        "INSERT INTO d.big SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300) FROM d.seq_1_to_1000"
+                    )
+                }
                 try cluster.waitForSlaves()
                 try slave.root("SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1")
                 try client.ok("DELETE FROM d.t WHERE id = 1")
@@ -105,7 +134,9 @@ extension ClusterTier {
                 for slave in cluster.slaves { try slave.root("SET sql_log_bin=0; DROP TABLE d.t") }
                 let client = try cluster.master.connect()
                 for number in 100..<120 { try client.ok("INSERT INTO d.t VALUES (\(number), 0)") }
-                for slave in cluster.slaves { try waitUntil("it is rebuilt", within: 60) { try slave.status("rebuilds") == "1" } }
+                for slave in cluster.slaves {
+                    try waitUntil("it is rebuilt", within: 60) { try slave.status("rebuilds") == "1" }
+                }
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
             }
@@ -115,7 +146,9 @@ extension ClusterTier {
             try Cluster.run { cluster in
                 try fill(cluster)
                 for slave in cluster.slaves { try slave.root("INSERT INTO d.t VALUES (99, 99)") }
-                for slave in cluster.slaves { try waitUntil("it is rebuilt", within: 90) { slave.logText.contains("the snapshot is in use") } }
+                for slave in cluster.slaves {
+                    try waitUntil("it is rebuilt", within: 90) { slave.logText.contains("the snapshot is in use") }
+                }
                 let periods = cluster.slaves.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
                 #expect(!periods[0].began.isEmpty && periods[0].ended <= periods[1].began, "\(periods)")
                 try cluster.requireSameEverywhere()
@@ -137,10 +170,14 @@ extension ClusterTier {
                         "/usr/bin/mariadb", "--socket=\(slave.socket)", "-uroot", "-e",
                         "SET sql_log_bin=0; BEGIN; SELECT * FROM d.t FOR UPDATE; SELECT SLEEP(600)",
                     ],
-                    in: slave.home, log: "\(slave.home)/holder")
+                    in: slave.home,
+                    log: "\(slave.home)/holder"
+                )
                 defer { kill(holder, SIGKILL) }
                 try waitUntil("the row is locked") {
-                    try slave.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'") == "1"
+                    try slave.root(
+                        "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
+                    ) == "1"
                 }
                 try client.ok("UPDATE d.t SET v = 8 WHERE id = 1")
                 try waitUntil("it fails for the second time") {
@@ -172,11 +209,15 @@ extension ClusterTier {
             }
         }
 
-        @Test func `the database and the journal deleted, a slave comes back though a statement can't be replayed`() throws {
+        @Test func `the database and the journal deleted, a slave comes back though a statement can't be replayed`()
+            throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 let (slave, client) = (cluster.slave(1), try cluster.master.connect())
                 // Nobody but the master has it, and its binlog tells only how it is changed.
-                try cluster.master.root("SET sql_log_bin=0; CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY, v INT)")
+                try cluster.master.root(
+                    "SET sql_log_bin=0; CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY, v INT)"
+                )
                 try client.ok("INSERT INTO d.t VALUES (1, 1)")
                 try waitUntil("it is rebuilt") { try slave.status("rebuilds") == "1" }
                 try cluster.requireSameEverywhere()
@@ -222,11 +263,15 @@ extension ClusterTier {
                 try slave.stop()
                 try #require(Processes.shell("echo no > \(slave.data)/mariadb/ibdata1").code == 0)
                 try slave.launch()
-                try waitUntil("it says so", within: 60) { (try? slave.status("health"))?.contains("does not start") ?? false }
+                try waitUntil("it says so", within: 60) {
+                    (try? slave.status("health"))?.contains("does not start") ?? false
+                }
                 let health = try slave.status("health")
                 #expect(health.contains(".rebuild"), "\(health)")
                 #expect(try slave.connect().refused("DATABASE-DOWN", "SELECT 1").contains("does not start"))
-                try waitUntil("the master says so") { try cluster.master.connect().rows(".nodes").contains { $0.contains("database-failed") } }
+                try waitUntil("the master says so") {
+                    try cluster.master.connect().rows(".nodes").contains { $0.contains("database-failed") }
+                }
                 // It keeps the log all the while.
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
                 try slave.connect().ok(".rebuild")
@@ -239,7 +284,10 @@ extension ClusterTier {
 
         // MARK: A change of master
 
-        @Test func `a slave that can't apply is refused as the next master at once, and none of the writes waits for it`() throws {
+        @Test
+        func `a slave that can't apply is refused as the next master at once, and none of the writes waits for it`()
+            throws
+        {
             try Cluster.run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 1000}"#]) { cluster in
                 try fill(cluster)
                 let (stuck, client) = (cluster.slave(1), try cluster.master.connect())
@@ -248,7 +296,10 @@ extension ClusterTier {
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
                 try waitUntil("the master knows") { try client.rows(".nodes").contains { $0.contains("apply-failed") } }
                 let words = try client.refused("NOT-READY", ".switchover 2")
-                #expect(words.contains("apply-failed") && words.contains("1146") && words.contains(".status"), "\(words)")
+                #expect(
+                    words.contains("apply-failed") && words.contains("1146") && words.contains(".status"),
+                    "\(words)"
+                )
                 #expect(try cluster.master.status("health").contains("1146") || stuck.status("rebuilds") == "1")
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 #expect(try client.ok(".switchover").word("master") == "3")

@@ -41,7 +41,8 @@ extension LongTier {
                 try cluster.fillUnreplayable()
                 let slave = try cluster.add("slave1")
                 try slave.launch()
-                // From here on until the position is set, what is there is the copy, and not yet a database that can be gone on with.
+                // From here on until the position is set, what is there is the copy, and not yet a database that can be
+                // gone on with.
                 try waitUntil("the copy is put in place", within: 60) { slave.leftovers.contains("mariadb.before") }
                 slave.kill()
                 #expect(slave.leftovers.contains("mariadb.before") && !slave.logText.contains("the snapshot is in use"))
@@ -95,7 +96,10 @@ extension LongTier {
                 try slave.stop()
                 // As a crash leaves a snapshot that was put in place and is not started yet.
                 let broken = Processes.shell(
-                    "cd \(slave.data) && mv mariadb mariadb.before && mkdir mariadb && echo 0-1-2 > mariadb/ddbnode.snapshot && echo no > mariadb/ibdata1"
+                    """
+                    cd \(slave.data) && mv mariadb mariadb.before && mkdir mariadb && echo 0-1-2 > \
+                    mariadb/ddbnode.snapshot && echo no > mariadb/ibdata1
+                    """
                 )
                 try #require(broken.code == 0, "\(broken.output)")
                 try slave.launch()
@@ -116,7 +120,9 @@ extension LongTier {
                 try cluster.waitForSlaves()
                 try slave.stop()
                 // With this position the last row would be inserted a second time.
-                let wrong = Processes.shell("cd \(slave.data) && cp -a mariadb mariadb.before && echo 0-1-2 > mariadb/ddbnode.snapshot")
+                let wrong = Processes.shell(
+                    "cd \(slave.data) && cp -a mariadb mariadb.before && echo 0-1-2 > mariadb/ddbnode.snapshot"
+                )
                 try #require(wrong.code == 0, "\(wrong.output)")
                 try slave.launch()
                 try cluster.requireFollowing()

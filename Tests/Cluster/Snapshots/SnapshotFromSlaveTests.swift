@@ -35,10 +35,14 @@ extension LongTier {
                 try late.launch()
                 let donor = try donor(cluster)
                 // The program sends the redo log before it stops the applying.
-                let pid = try donor.holdCopy(to: late) { try donor.root("SHOW STATUS LIKE 'Slave_running'").hasSuffix("OFF") }
+                let pid = try donor.holdCopy(to: late) {
+                    try donor.root("SHOW STATUS LIKE 'Slave_running'").hasSuffix("OFF")
+                }
                 #expect(try donor.status("snapshot.serving").contains(" bytes to 4@"))
                 #expect(try late.status("link").contains("receiving from node \(try donor.status("node")) at"))
-                try waitUntil("the master says so") { try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") } }
+                try waitUntil("the master says so") {
+                    try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") }
+                }
                 let other = try #require(cluster.slaves.first { $0 !== donor && $0 !== late })
                 try other.hold()
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'during')")
@@ -51,7 +55,9 @@ extension LongTier {
                 #expect(try donor.status("received") != donor.status("applied"))
                 late.kill()
                 try waitUntil("the copy is broken off") { Processes.isGone(pid) }
-                try waitUntil("it is applied now") { try donor.connect().value("SELECT v FROM d.t WHERE id = 100000") == "during" }
+                try waitUntil("it is applied now") {
+                    try donor.connect().value("SELECT v FROM d.t WHERE id = 100000") == "during"
+                }
                 try late.launch()
                 try cluster.requireFollowing()
                 #expect(late.logs("the snapshot is in use"))
@@ -96,7 +102,9 @@ extension LongTier {
             }
         }
 
-        @Test func `a slave that is elected breaks its copy off and takes over, and the joiner goes to the next`() throws {
+        @Test func `a slave that is elected breaks its copy off and takes over, and the joiner goes to the next`()
+            throws
+        {
             let settings = ["failover": #"{"mode": "automatic"}"#]
             try Cluster.run(settings) { cluster in
                 try cluster.fillUnreplayable()
@@ -115,7 +123,9 @@ extension LongTier {
                 try donor.waitUntilServing()
                 try donor.connect().ok("INSERT INTO d.t VALUES (100000, 'elected')")
                 try late.waitUntilServing()
-                try waitUntil("the joiner has all") { try late.connect().value("SELECT v FROM d.t WHERE id = 100000") == "elected" }
+                try waitUntil("the joiner has all") {
+                    try late.connect().value("SELECT v FROM d.t WHERE id = 100000") == "elected"
+                }
                 #expect(try late.connect().value("SELECT COUNT(*) FROM d.t") == "6001")
                 #expect(other.logs("snapshot given"))
             }

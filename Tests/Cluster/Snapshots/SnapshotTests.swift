@@ -12,20 +12,28 @@ extension ClusterTier {
                 try slave.launch()
                 let pid = try cluster.master.holdCopy(to: slave)
                 let words = try slave.connect().refused("NOT-READY", "SELECT 1")
-                #expect(words.contains("snapshot") && words.contains("receiving") && words.contains("bytes"), "\(words)")
+                #expect(
+                    words.contains("snapshot") && words.contains("receiving") && words.contains("bytes"),
+                    "\(words)"
+                )
                 #expect(try slave.status("link").hasPrefix("taking-snapshot: receiving"))
                 #expect(try slave.status("health").contains("takes a snapshot"))
                 let expected = try waitFor("its size is told") {
-                    try cluster.master.status("snapshot.serving").firstMatch(of: /bytes to 2@.*, of about (\d+) bytes/).flatMap { Double($0.1) }
+                    try cluster.master.status("snapshot.serving").firstMatch(of: /bytes to 2@.*, of about (\d+) bytes/)
+                        .flatMap { Double($0.1) }
                 }
-                try waitUntil("the master says so") { try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") } }
+                try waitUntil("the master says so") {
+                    try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") }
+                }
                 // Written while the copy is under way: in it, or sent after it.
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'during')")
                 kill(pid, SIGCONT)
                 try cluster.requireFollowing()
                 #expect(slave.logs("the snapshot is in use"))
                 #expect(try cluster.master.status("snapshot.serving") == "none")
-                let given = try #require(cluster.master.logText.firstMatch(of: /snapshot given.*bytes=(\d+)/).flatMap { Double($0.1) })
+                let given = try #require(
+                    cluster.master.logText.firstMatch(of: /snapshot given.*bytes=(\d+)/).flatMap { Double($0.1) }
+                )
                 #expect((0.8...1.2).contains(expected / given))
                 try slave.stop()
                 try slave.launch()
@@ -55,7 +63,8 @@ extension ClusterTier {
                 try cluster.requireFollowing()
                 #expect(
                     !early.logText.contains("taking a snapshot") && early.logText.contains("snapshot given")
-                        && late.logText.contains("the snapshot is in use"))
+                        && late.logText.contains("the snapshot is in use")
+                )
             }
         }
 
@@ -76,7 +85,8 @@ extension ClusterTier {
             }
         }
 
-        @Test func `an old slave that the binlog no longer reaches serves what it has, and recovers by itself`() throws {
+        @Test func `an old slave that the binlog no longer reaches serves what it has, and recovers by itself`() throws
+        {
             try Cluster.run(slaves: 1) { cluster in
                 let slave = cluster.slave(1)
                 let client = try cluster.master.connect()

@@ -35,13 +35,17 @@ final class Client {
         address.sin_addr.s_addr = (UInt32(0x7F00_0000) | UInt32(last)).bigEndian
         if last != 1 {
             _ = withUnsafePointer(to: &address) {
-                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                    bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+                }
             }
         }
         address.sin_port = port.bigEndian
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
         let code = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+            }
         }
         guard code == 0 else {
             let error = errno
@@ -62,9 +66,13 @@ final class Client {
         address.sin_port = port.bigEndian
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
         let code = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+            }
         }
-        guard code == 0, listen(descriptor, 8) == 0 else { throw NotInTime(description: "cannot listen on \(port): \(errno)") }
+        guard code == 0, listen(descriptor, 8) == 0 else {
+            throw NotInTime(description: "cannot listen on \(port): \(errno)")
+        }
         return descriptor
     }
 
@@ -170,14 +178,22 @@ final class Client {
     /// A request that must succeed.
     @discardableResult func ok(_ request: String, at location: SourceLocation = #_sourceLocation) throws -> Reply {
         let reply = try run(request)
-        guard reply.error == nil else { throw Refused(description: "\(location): \(request.prefix(300)): \(reply.explanation)") }
+        guard reply.error == nil else {
+            throw Refused(description: "\(location): \(request.prefix(300)): \(reply.explanation)")
+        }
         return reply
     }
 
     /// A request that must be refused, with that code; what was said.
-    @discardableResult func refused(_ code: String, _ request: String, at location: SourceLocation = #_sourceLocation) throws -> String {
+    @discardableResult func refused(_ code: String, _ request: String, at location: SourceLocation = #_sourceLocation)
+        throws -> String
+    {
         let reply = try run(request)
-        try #require(reply.error?.code == code, "\(request.prefix(300)): \(reply.explanation)", sourceLocation: location)
+        try #require(
+            reply.error?.code == code,
+            "\(request.prefix(300)): \(reply.explanation)",
+            sourceLocation: location
+        )
         return reply.explanation
     }
 

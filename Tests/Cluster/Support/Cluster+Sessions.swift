@@ -4,7 +4,11 @@ import Testing
 
 extension Cluster {
     /// Runs a cluster with automatic failover, in which these statements have run in the database `d`.
-    static func runWithSchema(_ statements: [String], _ settings: [String: String] = [:], _ body: (Cluster) throws -> Void) throws {
+    static func runWithSchema(
+        _ statements: [String],
+        _ settings: [String: String] = [:],
+        _ body: (Cluster) throws -> Void
+    ) throws {
         try run(settings.merging(["failover": #"{"mode": "automatic"}"#]) { own, _ in own }) { cluster in
             let driver = try Driver(cluster.master)
             for sql in ["CREATE DATABASE d", "USE d"] + statements { try driver.run(sql) }
@@ -45,7 +49,9 @@ extension Cluster {
             return self.leader === target
         }
         for node in nodes {
-            try waitUntil("\(node.name) serves") { (try? Driver(node).run("DO 0")) != nil && (try? Driver(node).run("SELECT 1")) != nil }
+            try waitUntil("\(node.name) serves") {
+                (try? Driver(node).run("DO 0")) != nil && (try? Driver(node).run("SELECT 1")) != nil
+            }
         }
     }
 }

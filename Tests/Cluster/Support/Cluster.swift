@@ -8,11 +8,15 @@ final class Cluster {
     let root: String
     private(set) var nodes: [NodeProcess] = []
 
-    /// For whoever wants a cluster: it is there for the body, and gone after it whatever happens; a failure shows the nodes' logs.
-    /// `settings` are for every node, `master` for that one besides. With `onDisk`, a killed database loses its redo log's buffer, which it
-    /// does not in /dev/shm.
+    /// For whoever wants a cluster: it is there for the body, and gone after it whatever happens; a failure shows the
+    /// nodes' logs. `settings` are for every node, `master` for that one besides. With `onDisk`, a killed database
+    /// loses its redo log's buffer, which it does not in /dev/shm.
     static func run(
-        slaves: Int = 2, _ settings: [String: String] = [:], master: [String: String] = [:], onDisk: Bool = false, _ body: (Cluster) throws -> Void
+        slaves: Int = 2,
+        _ settings: [String: String] = [:],
+        master: [String: String] = [:],
+        onDisk: Bool = false,
+        _ body: (Cluster) throws -> Void
     ) throws {
         let cluster = try Cluster(onDisk: onDisk)
         defer { cluster.remove() }
@@ -41,14 +45,18 @@ final class Cluster {
     init(onDisk: Bool = false) throws {
         let parent = onDisk ? "/var/tmp" : getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(parent)/ddbcluster-XXXXXX".utf8CString)
-        root = try #require(mkdtemp(&template)).withMemoryRebound(to: CChar.self, capacity: template.count) { String(cString: $0) }
+        root = try #require(mkdtemp(&template)).withMemoryRebound(to: CChar.self, capacity: template.count) {
+            String(cString: $0)
+        }
     }
 
     private func start(slaves count: Int, _ settings: [String: String], _ own: [String: String]) throws {
         try add("master", settings.merging(own) { $1 }).launch()
         for number in 0..<count { try add("slave\(number + 1)", settings).launch() }
         for node in nodes { try node.waitUntilServing() }
-        for slave in slaves { try waitUntil("\(slave.name) follows") { try slave.status("link").hasPrefix("receiving") } }
+        for slave in slaves {
+            try waitUntil("\(slave.name) follows") { try slave.status("link").hasPrefix("receiving") }
+        }
         // Who joined first has the lower number.
         let numbers = try nodes.map { try Int($0.status("node")) ?? 0 }
         nodes = zip(numbers, nodes).sorted { $0.0 < $1.0 }.map(\.1)
@@ -58,8 +66,11 @@ final class Cluster {
     var slaves: ArraySlice<NodeProcess> { nodes.dropFirst() }
     func slave(_ number: Int) -> NodeProcess { nodes[number] }
 
-    /// A further node, not started: the first is the master, the others follow it, reaching it at `through` where that is given.
-    @discardableResult func add(_ name: String, _ settings: [String: String] = [:], through: UInt16? = nil) throws -> NodeProcess {
+    /// A further node, not started: the first is the master, the others follow it, reaching it at `through` where that
+    /// is given.
+    @discardableResult func add(_ name: String, _ settings: [String: String] = [:], through: UInt16? = nil) throws
+        -> NodeProcess
+    {
         var all = [
             "database": #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}"#,
             // Who kills a master means that one, unless the suite is about who takes over.
@@ -68,8 +79,13 @@ final class Cluster {
         all.merge(settings) { $1 }
         let isMaster = nodes.isEmpty
         let node = try NodeProcess(
-            name: name, port: Ports.next(), in: root, role: isMaster ? "master" : "slave", master: isMaster ? nil : through ?? nodes[0].port,
-            settings: all)
+            name: name,
+            port: Ports.next(),
+            in: root,
+            role: isMaster ? "master" : "slave",
+            master: isMaster ? nil : through ?? nodes[0].port,
+            settings: all
+        )
         try DatabaseTemplate.copy(into: node.data)
         nodes.append(node)
         return node
@@ -78,7 +94,14 @@ final class Cluster {
     /// A node that only votes, not started; whoever adds it ends it.
     func addWitness(_ settings: [String: String] = [:]) throws -> NodeProcess {
         let port = Ports.next()
-        return try NodeProcess(name: "witness-\(port)", port: port, in: root, role: "witness", master: nodes[0].port, settings: settings)
+        return try NodeProcess(
+            name: "witness-\(port)",
+            port: port,
+            in: root,
+            role: "witness",
+            master: nodes[0].port,
+            settings: settings
+        )
     }
 
     // MARK: The end
@@ -88,7 +111,9 @@ final class Cluster {
         let databases = nodes.compactMap(\.databasePID)
         for node in nodes.reversed() { node.kill() }
         for pid in databases where !Processes.isGone(pid) {
-            do { try waitUntil("database \(pid) ends with its node") { Processes.isGone(pid) } } catch { Issue.record(error) }
+            do { try waitUntil("database \(pid) ends with its node") { Processes.isGone(pid) } } catch {
+                Issue.record(error)
+            }
         }
         Processes.shell("rm -rf \(Processes.quoted(root))")
     }
@@ -96,7 +121,9 @@ final class Cluster {
     private func showLogs() {
         for node in nodes {
             let state = node.isRunning ? "runs" : "ended with \(node.exitCode ?? 0)"
-            let tails = Processes.shell("tail -n 40 \(node.log) | cut -c1-600; tail -n 8 \(node.data)/mariadb.log | cut -c1-400").output
+            let tails = Processes.shell(
+                "tail -n 40 \(node.log) | cut -c1-600; tail -n 8 \(node.data)/mariadb.log | cut -c1-400"
+            ).output
             let text = Array("--- \(node.name), port \(node.port), \(state); the end of its log:\n\(tails)\n".utf8)
             write(STDERR_FILENO, text, text.count)
         }
@@ -105,8 +132,8 @@ final class Cluster {
 
 /// Ports of loopback that nobody listens on, from below the range that the kernel hands out itself.
 enum Ports {
-    /// This process's alone: a node that is stopped for a moment finds its port free again. The first one is held, so that others which test at the same time
-    /// have other ranges.
+    /// This process's alone: a node that is stopped for a moment finds its port free again. The first one is held, so
+    /// that others which test at the same time have other ranges.
     private static let range: Range<UInt16> = {
         let ranges = stride(from: UInt16(20000), to: 31000, by: 1000).map { $0..<$0 + 1000 }
         return ranges.first { (try? Client.listener(port: $0.lowerBound)) != nil } ?? 31000..<32000
@@ -148,7 +175,9 @@ enum DatabaseTemplate {
 
     /// The test programs of one run share a template in `$DDBNODE_DATABASES`.
     private static func make() throws -> String {
-        guard let shared = getenv("DDBNODE_DATABASES").map({ String(cString: $0) + "/template" }) else { return try makeOwn() }
+        guard let shared = getenv("DDBNODE_DATABASES").map({ String(cString: $0) + "/template" }) else {
+            return try makeOwn()
+        }
         if access(shared, F_OK) == 0 { return shared }
         let own = try makeOwn()
         return rename(own, shared) == 0 ? shared : own
@@ -157,8 +186,13 @@ enum DatabaseTemplate {
     private static func makeOwn() throws -> String {
         let cluster = try Cluster()
         let node = try NodeProcess(
-            name: "template", port: Ports.next(), in: cluster.root, role: "master", master: nil,
-            settings: ["database": #"{"options": {"innodb_log_file_size": "32M"}}"#])
+            name: "template",
+            port: Ports.next(),
+            in: cluster.root,
+            role: "master",
+            master: nil,
+            settings: ["database": #"{"options": {"innodb_log_file_size": "32M"}}"#]
+        )
         try node.launch()
         try node.waitUntilServing()
         try #require(try node.stop() == 0, "\(node.logText)")

@@ -10,7 +10,9 @@ extension NodeProcess {
     var unpacker: pid_t? { Self.process("\(data)/mariadb.receiving") }
 
     private static func process(_ argument: String) -> pid_t? {
-        Processes.all().first { Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(argument)) ?? false }
+        Processes.all().first {
+            Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(argument)) ?? false
+        }
     }
 
     /// Lets the copy begin, and stops its program when the joiner has received a part of it, and `isFarEnough`.
@@ -40,7 +42,9 @@ extension Cluster {
         try client.ok("CREATE DATABASE d")
         try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v LONGTEXT)")
         try client.ok("CREATE USER reader@localhost IDENTIFIED BY 'x'")
-        for part in 0..<6 { try client.ok("INSERT INTO d.t SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300) FROM d.seq_1_to_1000") }
+        for part in 0..<6 {
+            try client.ok("INSERT INTO d.t SELECT seq + \(part * 1000), REPEAT(MD5(seq), 300) FROM d.seq_1_to_1000")
+        }
         try master.purgeBinlog()
     }
 

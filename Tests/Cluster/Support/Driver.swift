@@ -33,14 +33,32 @@ final class Driver {
 
     /// By the node's socket for drivers.
     convenience init(
-        _ node: NodeProcess, user: String = "app", password: String = "", database: String? = nil, flags: UInt = 0, _ encryption: Encryption = .none
+        _ node: NodeProcess,
+        user: String = "app",
+        password: String = "",
+        database: String? = nil,
+        flags: UInt = 0,
+        _ encryption: Encryption = .none
     ) throws(DriverError) {
-        try self.init(socket: node.driverSocket, user: user, password: password, database: database, flags: flags, encryption)
+        try self.init(
+            socket: node.driverSocket,
+            user: user,
+            password: password,
+            database: database,
+            flags: flags,
+            encryption
+        )
     }
 
     init(
-        socket: String?, port: UInt16 = 0, user: String = "app", password: String = "", database: String? = nil, flags: UInt = 0,
-        charset: String = "utf8mb4", _ encryption: Encryption = .none
+        socket: String?,
+        port: UInt16 = 0,
+        user: String = "app",
+        password: String = "",
+        database: String? = nil,
+        flags: UInt = 0,
+        charset: String = "utf8mb4",
+        _ encryption: Encryption = .none
     ) throws(DriverError) {
         guard let mysql = mysql_init(nil) else { throw DriverError(number: 2008, state: "HY000", text: "no memory") }
         self.mysql = mysql
@@ -56,7 +74,15 @@ final class Driver {
         }
         guard
             mysql_real_connect(
-                mysql, socket == nil ? "127.0.0.1" : nil, user, password, database, UInt32(port), socket, flags | UInt(CLIENT_MULTI_RESULTS)) != nil
+                mysql,
+                socket == nil ? "127.0.0.1" : nil,
+                user,
+                password,
+                database,
+                UInt32(port),
+                socket,
+                flags | UInt(CLIENT_MULTI_RESULTS)
+            ) != nil
         else {
             throw Self.error(of: mysql)
         }
@@ -65,7 +91,11 @@ final class Driver {
     deinit { mysql_close(mysql) }
 
     private static func error(of mysql: UnsafeMutablePointer<MYSQL>) -> DriverError {
-        DriverError(number: mysql_errno(mysql), state: String(cString: mysql_sqlstate(mysql)), text: String(cString: mysql_error(mysql)))
+        DriverError(
+            number: mysql_errno(mysql),
+            state: String(cString: mysql_sqlstate(mysql)),
+            text: String(cString: mysql_error(mysql))
+        )
     }
 
     var insertID: UInt64 { mysql_insert_id(mysql) }
@@ -121,7 +151,11 @@ final class Driver {
                 defer { mysql_free_result(result) }
                 var rows: [String] = []
                 while let row = mysql_fetch_row(result) {
-                    rows.append((0..<Int(mysql_num_fields(result))).map { row[$0].map { String(cString: $0) } ?? "-" }.joined(separator: "|"))
+                    rows.append(
+                        (0..<Int(mysql_num_fields(result))).map { row[$0].map { String(cString: $0) } ?? "-" }.joined(
+                            separator: "|"
+                        )
+                    )
                 }
                 results.append(rows.joined(separator: ","))
             } else if mysql_errno(mysql) == 0 {
@@ -134,14 +168,18 @@ final class Driver {
 
     /// Calls `onRow` with each row's first field as soon as it arrives, as a streaming driver does.
     func stream(_ sql: String, onRow: (String) throws -> Void) throws {
-        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0, let result = mysql_use_result(mysql) else { throw Self.error(of: mysql) }
+        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0, let result = mysql_use_result(mysql) else {
+            throw Self.error(of: mysql)
+        }
         defer { mysql_free_result(result) }
         while let row = mysql_fetch_row(result) { try onRow(row[0].map { String(cString: $0) } ?? "-") }
         guard mysql_errno(mysql) == 0 else { throw Self.error(of: mysql) }
     }
 
     /// Fails with that number; gives the message.
-    @discardableResult func refused(_ number: UInt32, _ sql: String, at location: SourceLocation = #_sourceLocation) throws -> String {
+    @discardableResult func refused(_ number: UInt32, _ sql: String, at location: SourceLocation = #_sourceLocation)
+        throws -> String
+    {
         do throws(DriverError) {
             let rows = try run(sql)
             Issue.record("\(sql) gave \(rows)", sourceLocation: location)
@@ -171,12 +209,16 @@ final class Driver {
     }
 
     func reset() throws(DriverError) { guard mysql_reset_connection(mysql) == 0 else { throw Self.error(of: mysql) } }
-    func kill(_ thread: UInt) throws(DriverError) { guard mysql_kill(mysql, thread) == 0 else { throw Self.error(of: mysql) } }
+    func kill(_ thread: UInt) throws(DriverError) {
+        guard mysql_kill(mysql, thread) == 0 else { throw Self.error(of: mysql) }
+    }
 
     func columns(of table: String) throws(DriverError) -> [String] {
         guard let result = mysql_list_fields(mysql, table, nil) else { throw Self.error(of: mysql) }
         defer { mysql_free_result(result) }
-        return (0..<mysql_num_fields(result)).compactMap { mysql_fetch_field_direct(result, $0).map { String(cString: $0.pointee.name) } }
+        return (0..<mysql_num_fields(result)).compactMap {
+            mysql_fetch_field_direct(result, $0).map { String(cString: $0.pointee.name) }
+        }
     }
 
     // MARK: Prepared statements
@@ -186,7 +228,8 @@ final class Driver {
         private let statement: UnsafeMutablePointer<MYSQL_STMT>
         private static let fieldBytes = 4096
 
-        fileprivate init(_ mysql: UnsafeMutablePointer<MYSQL>, _ sql: String, fetching rows: UInt?) throws(DriverError) {
+        fileprivate init(_ mysql: UnsafeMutablePointer<MYSQL>, _ sql: String, fetching rows: UInt?) throws(DriverError)
+        {
             guard let statement = mysql_stmt_init(mysql) else { throw Driver.error(of: mysql) }
             self.statement = statement
             if var rows {
@@ -204,8 +247,10 @@ final class Driver {
 
         private var error: DriverError {
             DriverError(
-                number: mysql_stmt_errno(statement), state: String(cString: mysql_stmt_sqlstate(statement)),
-                text: String(cString: mysql_stmt_error(statement)))
+                number: mysql_stmt_errno(statement),
+                state: String(cString: mysql_stmt_sqlstate(statement)),
+                text: String(cString: mysql_stmt_error(statement))
+            )
         }
 
         var affected: UInt64 { mysql_stmt_affected_rows(statement) }
@@ -266,7 +311,10 @@ final class Driver {
                 case 0, MYSQL_DATA_TRUNCATED:
                     let fields = (0..<count).map { index -> String in
                         guard nulls[index] == 0 else { return "-" }
-                        let bytes = UnsafeRawBufferPointer(start: buffer + index * Self.fieldBytes, count: min(Int(lengths[index]), Self.fieldBytes))
+                        let bytes = UnsafeRawBufferPointer(
+                            start: buffer + index * Self.fieldBytes,
+                            count: min(Int(lengths[index]), Self.fieldBytes)
+                        )
                         return String(decoding: bytes, as: UTF8.self)
                     }
                     rows.append(fields.joined(separator: "|"))
@@ -278,5 +326,7 @@ final class Driver {
     }
 
     /// - Parameter rows: by a cursor, so many at a time.
-    func prepare(_ sql: String, fetching rows: UInt? = nil) throws(DriverError) -> Statement { try Statement(mysql, sql, fetching: rows) }
+    func prepare(_ sql: String, fetching rows: UInt? = nil) throws(DriverError) -> Statement {
+        try Statement(mysql, sql, fetching: rows)
+    }
 }

@@ -5,8 +5,9 @@ import Testing
 /// A mariadbd that is no node's own, ended with this.
 final class ExternalServer: ReachedDatabase {
     static let right = [
-        "--log-bin=binlog", "--binlog-format=ROW", "--binlog-checksum=CRC32", "--binlog-row-image=FULL", "--gtid-strict-mode=1",
-        "--log-slave-updates=1", "--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", "--skip-slave-start",
+        "--log-bin=binlog", "--binlog-format=ROW", "--binlog-checksum=CRC32", "--binlog-row-image=FULL",
+        "--gtid-strict-mode=1", "--log-slave-updates=1", "--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1",
+        "--skip-slave-start",
     ]
     static let password = #"secret "of\ it"#
 
@@ -23,13 +24,17 @@ final class ExternalServer: ReachedDatabase {
                 "/usr/sbin/mariadbd", "--no-defaults", "--datadir=\(home)/mariadb", "--socket=\(socket)",
                 "--pid-file=\(home)/mariadb/mariadb.pid",
                 "--skip-networking", "--user=root", "--innodb-log-file-size=32M",
-            ] + options, in: home, log: "\(home)/log")
+            ] + options,
+            in: home,
+            log: "\(home)/log"
+        )
         try waitUntil("\(name) is up") { mariadb("SELECT 1").output == "1" }
         try root(
             """
             SET sql_log_bin = 0; CREATE OR REPLACE USER ddbnode_admin@localhost IDENTIFIED BY 'secret "of\\\\ it'; \
             GRANT ALL ON *.* TO ddbnode_admin@localhost WITH GRANT OPTION
-            """)
+            """
+        )
     }
 
     deinit { kill(pid, SIGKILL) }
@@ -37,6 +42,9 @@ final class ExternalServer: ReachedDatabase {
     /// For the node that uses it.
     var settings: [String: String] {
         let password = Self.password.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
-        return ["database": #"{"mode": "external", "socket": "\#(socket)", "user": "ddbnode_admin", "password": "\#(password)"}"#]
+        return [
+            "database":
+                #"{"mode": "external", "socket": "\#(socket)", "user": "ddbnode_admin", "password": "\#(password)"}"#
+        ]
     }
 }

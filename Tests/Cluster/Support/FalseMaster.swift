@@ -1,8 +1,8 @@
 import Dispatch
 import Glibc
 
-/// Listens where a master was, and says `answer` to every session that is forwarded, then `more` again and again until it is hung up on. To a node that
-/// wants to follow it says `link`.
+/// Listens where a master was, and says `answer` to every session that is forwarded, then `more` again and again until
+/// it is hung up on. To a node that wants to follow it says `link`.
 final class FalseMaster: Sendable {
     private let listener: Int32
 
@@ -16,9 +16,13 @@ final class FalseMaster: Sendable {
         name.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
         let listener = self.listener
         let isListening = withUnsafePointer(to: &name) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(listener, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0 }
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(listener, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
+            }
         }
-        guard isListening, listen(listener, 8) == 0 else { throw NotInTime(description: "cannot listen on \(port): \(errno)") }
+        guard isListening, listen(listener, 8) == 0 else {
+            throw NotInTime(description: "cannot listen on \(port): \(errno)")
+        }
         DispatchQueue(label: "false master").async {
             while case let peer = accept(listener, nil, nil), peer >= 0 {
                 Self.talk(peer, answer, more, link)

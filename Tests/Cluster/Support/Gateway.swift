@@ -1,8 +1,17 @@
 import ClusterHarness
 
 extension Machines {
-    func startGateway(_ name: String = "gateway", port: UInt16, through node: NodeProcess, waitMs: Int? = nil, _ variables: [String] = []) throws {
-        let arguments = ["--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen", "off"]
+    func startGateway(
+        _ name: String = "gateway",
+        port: UInt16,
+        through node: NodeProcess,
+        waitMs: Int? = nil,
+        _ variables: [String] = []
+    ) throws {
+        let arguments = [
+            "--role", "gateway", "--master", "127.0.0.1:\(node.port)", "--mysql-listen", "127.0.0.1:\(port)",
+            "--http-listen", "off",
+        ]
         try start(name, variables + (waitMs.map { ["DDBNODE_FAILOVER_CLIENT_WAIT_MS=\($0)"] } ?? []), arguments)
         try waitUntil("the gateway listens") { (try? Client(port: port)) != nil }
     }
@@ -22,9 +31,15 @@ struct GatewaySessions {
 
 extension Cluster {
     /// Runs a cluster of three voters with this schema, and a gateway.
-    static func runWithGateway(_ schema: [String], _ settings: [String: String] = [:], _ body: (Cluster, GatewaySessions) throws -> Void) throws {
+    static func runWithGateway(
+        _ schema: [String],
+        _ settings: [String: String] = [:],
+        _ body: (Cluster, GatewaySessions) throws -> Void
+    ) throws {
         try runWithSchema(schema, settings) { cluster in
-            try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+            try waitUntil("all vote") {
+                try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+            }
             try Machines.run { machines in
                 var sessions = GatewaySessions(port: Ports.next())
                 try machines.startGateway(port: sessions.port, through: cluster.master, waitMs: 30_000)

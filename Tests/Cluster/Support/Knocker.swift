@@ -4,7 +4,8 @@ import Glibc
 import Replication
 import Synchronization
 
-/// Dials a node as a brand-new slave does, again at once whenever it is not let in, until it has an id. It stays connected until it is stopped.
+/// Dials a node as a brand-new slave does, again at once whenever it is not let in, until it has an id. It stays
+/// connected until it is stopped.
 final class Knocker: Sendable {
     private let port: UInt16
     private let uuid: String
@@ -41,7 +42,9 @@ final class Knocker: Sendable {
         address.sin_port = port.bigEndian
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
         let code = withUnsafePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+            }
         }
         guard code == 0 else {
             // The process is not there yet.
@@ -52,7 +55,9 @@ final class Knocker: Sendable {
         return talk(descriptor)
     }
 
-    private func write(_ bytes: [UInt8], to descriptor: Int32) { _ = send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) }
+    private func write(_ bytes: [UInt8], to descriptor: Int32) {
+        _ = send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL))
+    }
 
     private func talk(_ descriptor: Int32) -> Bool {
         var frames = FrameReader()
@@ -76,8 +81,13 @@ final class Knocker: Sendable {
 
     private func greet(_ challenge: Frame.Challenge, _ descriptor: Int32) {
         let hello = Frame.Hello(
-            cluster: challenge.clusterName, uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)),
-            proof: [])
+            cluster: challenge.clusterName,
+            uuid: uuid,
+            id: 0,
+            address: "127.0.0.1:1",
+            nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)),
+            proof: []
+        )
         var bytes: [UInt8] = []
         for frame in [Frame.hello(hello), .profile(NodeProfile())] { frame.encode(into: &bytes) }
         write(bytes, to: descriptor)

@@ -7,13 +7,17 @@ extension Cluster {
     /// The node that says it is master, of the latest epoch; nil when none does.
     var leader: NodeProcess? {
         let roles = nodes.filter(\.isRunning).compactMap { node -> (NodeProcess, Int)? in
-            guard let reply = try? node.connect(timeout: 2).run(".role"), reply.word("role") == "master" else { return nil }
+            guard let reply = try? node.connect(timeout: 2).run(".role"), reply.word("role") == "master" else {
+                return nil
+            }
             return (node, reply.word("epoch").flatMap { Int($0) } ?? 0)
         }
         return roles.max { $0.1 < $1.1 }?.0
     }
 
-    func waitForLeader(within seconds: Double = 30) throws -> NodeProcess { try waitFor("a master", within: seconds) { leader } }
+    func waitForLeader(within seconds: Double = 30) throws -> NodeProcess {
+        try waitFor("a master", within: seconds) { leader }
+    }
 }
 
 extension Reply {

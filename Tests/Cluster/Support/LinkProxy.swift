@@ -2,7 +2,8 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// Stands between a node and the one it dials. What goes either way can be held and let go on, made slow, or lose a frame of events.
+/// Stands between a node and the one it dials. What goes either way can be held and let go on, made slow, or lose a
+/// frame of events.
 final class LinkProxy: Sendable {
     enum Way { case forth, back }
 
@@ -28,7 +29,8 @@ final class LinkProxy: Sendable {
     /// What a slow connection takes in at a time, as a part of a second.
     private static let slicesPerSecond = 50
     private static let eventKinds: Set<UInt8> = [6, 10]
-    /// The frames that follow a request for the log: the events, the commit position, the resume position and the member list.
+    /// The frames that follow a request for the log: the events, the commit position, the resume position and the
+    /// member list.
     private static let logKinds: Set<UInt8> = [6, 10, 23, 24, 11, 21, 22]
 
     let port: UInt16
@@ -37,7 +39,8 @@ final class LinkProxy: Sendable {
     private let losesFrames: Bool
     private let state: Mutex<State>
 
-    /// Listens on a port of its own, and forwards to `target`. With `losesFrames` that sends nothing but frames: see `dropNextEvents`.
+    /// Listens on a port of its own, and forwards to `target`. With `losesFrames` that sends nothing but frames: see
+    /// `dropNextEvents`.
     init(to target: UInt16, bytesPerSecond: Int? = nil, losesFrames: Bool = false) throws {
         self.target = target
         self.losesFrames = losesFrames
@@ -67,7 +70,8 @@ final class LinkProxy: Sendable {
     func dropNextEvents() { state.withLock { $0.isFrameUnwanted = true } }
     var framesDropped: Int { state.withLock { $0.framesDropped } }
 
-    /// While this is on, a slave receives heartbeats but no answer to its request for the log. The proxy needs `losesFrames`.
+    /// While this is on, a slave receives heartbeats but no answer to its request for the log. The proxy needs
+    /// `losesFrames`.
     func withholdLog(_ isOn: Bool) { state.withLock { $0.withholdsLog = isOn } }
 
     /// The proxy forwards so many further connections, and closes later ones.

@@ -4,7 +4,8 @@ import Glibc
 import Synchronization
 import Testing
 
-/// Writers on the master, each on a connection of its own, who remember what was acknowledged; besides them somebody who changes definitions.
+/// Writers on the master, each on a connection of its own, who remember what was acknowledged; besides them somebody
+/// who changes definitions.
 ///
 /// A row is tried once: one that got no answer may be there or not, but never twice.
 final class Load: Sendable {
@@ -23,12 +24,18 @@ final class Load: Sendable {
         let client = try master.connect()
         try client.ok("CREATE DATABASE IF NOT EXISTS w")
         try client.ok(
-            "CREATE TABLE IF NOT EXISTS w.rows (id BIGINT AUTO_INCREMENT PRIMARY KEY, tag VARCHAR(40) NOT NULL, at DATETIME(6), r DOUBLE, KEY (tag))")
+            """
+            CREATE TABLE IF NOT EXISTS w.rows (id BIGINT AUTO_INCREMENT PRIMARY KEY, tag VARCHAR(40) NOT NULL, at \
+            DATETIME(6), r DOUBLE, KEY (tag))
+            """
+        )
         for writer in 0..<writers { begin { self.write(writer) } }
         begin { self.define() }
     }
 
-    private func begin(_ work: @escaping @Sendable () -> Void) { DispatchQueue(label: "load").async(group: group, execute: work) }
+    private func begin(_ work: @escaping @Sendable () -> Void) {
+        DispatchQueue(label: "load").async(group: group, execute: work)
+    }
 
     var acknowledged: Int { told.withLock { $0.acknowledged.count } }
 
@@ -65,7 +72,8 @@ final class Load: Sendable {
                 let table = "w.d\(number % 5)"
                 // Any of these may find what an interrupted one left.
                 for sql in [
-                    "CREATE OR REPLACE TABLE \(table) (a INT PRIMARY KEY)", "INSERT INTO \(table) SELECT seq FROM seq_1_to_20",
+                    "CREATE OR REPLACE TABLE \(table) (a INT PRIMARY KEY)",
+                    "INSERT INTO \(table) SELECT seq FROM seq_1_to_20",
                     "ALTER TABLE \(table) ADD COLUMN b DOUBLE DEFAULT 1", "UPDATE \(table) SET b = RAND()",
                     number % 2 == 0 ? "TRUNCATE TABLE \(table)" : "ALTER TABLE \(table) ENGINE=InnoDB",
                 ] { _ = try client.run(sql) }
@@ -81,7 +89,10 @@ final class Load: Sendable {
         let counts = Dictionary(uniqueKeysWithValues: found.map { ($0[0] ?? "", $0[1] ?? "") })
         let told = told.withLock { $0 }
         let lost = told.acknowledged.filter { counts[$0] == nil }
-        try #require(lost.isEmpty, "\(lost.count) of \(told.acknowledged.count) acknowledged rows are lost: \(lost.prefix(5))")
+        try #require(
+            lost.isEmpty,
+            "\(lost.count) of \(told.acknowledged.count) acknowledged rows are lost: \(lost.prefix(5))"
+        )
         try #require(counts.allSatisfy { $0.value == "1" }, "rows are there more than once")
         try #require(counts.keys.allSatisfy { told.tried.contains($0) })
         try #require(told.acknowledged.count > 100, "only \(told.acknowledged.count) rows were written")

@@ -24,23 +24,39 @@ final class Machines {
     private init(_ directory: Cluster) { self.directory = directory }
 
     @discardableResult func shell(_ command: String) -> Processes.Ended {
-        Processes.shell("cd \(root); ddbnode() { timeout 300 \(Processes.quoted(NodeProcess.binary)) \"$@\"; }; \(command)")
+        Processes.shell(
+            "cd \(root); ddbnode() { timeout 300 \(Processes.quoted(NodeProcess.binary)) \"$@\"; }; \(command)"
+        )
     }
 
-    @discardableResult func succeed(_ command: String, sourceLocation: SourceLocation = #_sourceLocation) throws -> String {
+    @discardableResult func succeed(_ command: String, sourceLocation: SourceLocation = #_sourceLocation) throws
+        -> String
+    {
         let ended = shell(command)
         try #require(ended.code == 0, "\(command)\n\(ended.output)", sourceLocation: sourceLocation)
         return ended.output
     }
 
-    func expect(_ command: String, exitsWith code: Int32, saying text: String, sourceLocation: SourceLocation = #_sourceLocation) {
+    func expect(
+        _ command: String,
+        exitsWith code: Int32,
+        saying text: String,
+        sourceLocation: SourceLocation = #_sourceLocation
+    ) {
         let ended = shell(command)
-        #expect(ended.code == code && ended.output.contains(text), "\(command): \(ended.code)\n\(ended.output)", sourceLocation: sourceLocation)
+        #expect(
+            ended.code == code && ended.output.contains(text),
+            "\(command): \(ended.code)\n\(ended.output)",
+            sourceLocation: sourceLocation
+        )
     }
 
     func start(_ name: String, _ variables: [String] = [], _ arguments: [String]) throws {
         pids[name] = try Processes.start(
-            ["/usr/bin/env", "HOME=\(root)"] + variables + [NodeProcess.binary] + arguments, in: root, log: "\(root)/\(name).log")
+            ["/usr/bin/env", "HOME=\(root)"] + variables + [NodeProcess.binary] + arguments,
+            in: root,
+            log: "\(root)/\(name).log"
+        )
     }
 
     func log(_ name: String) -> String { Files.text("\(root)/\(name).log") ?? "" }

@@ -8,14 +8,20 @@ extension Client {
     }
 
     /// A statement under an id, which must succeed.
-    @discardableResult func ok(under id: String, _ sql: String, at location: SourceLocation = #_sourceLocation) throws -> Reply {
+    @discardableResult func ok(under id: String, _ sql: String, at location: SourceLocation = #_sourceLocation) throws
+        -> Reply
+    {
         try ok(".id \(id)", at: location)
         return try ok(sql, at: location)
     }
 
     /// A statement under an id, which must be refused with that code.
-    @discardableResult func refused(_ code: String, under id: String, _ sql: String, at location: SourceLocation = #_sourceLocation) throws -> String
-    {
+    @discardableResult func refused(
+        _ code: String,
+        under id: String,
+        _ sql: String,
+        at location: SourceLocation = #_sourceLocation
+    ) throws -> String {
         try ok(".id \(id)", at: location)
         return try refused(code, sql, at: location)
     }
@@ -24,7 +30,9 @@ extension Client {
 extension Cluster {
     /// With tables to write into under ids, and a client of the master.
     static func runForOutcomes(
-        slaves: Int = 2, _ settings: [String: String] = ["replication": #"{"ackTimeoutMs": 1500}"#], _ body: (Cluster, Client) throws -> Void
+        slaves: Int = 2,
+        _ settings: [String: String] = ["replication": #"{"ackTimeoutMs": 1500}"#],
+        _ body: (Cluster, Client) throws -> Void
     ) throws {
         try run(slaves: slaves, settings) { cluster in
             let client = try cluster.master.connect()
@@ -37,9 +45,16 @@ extension Cluster {
     }
 
     func waitUntilCommitWaits() throws {
-        do { try waitUntil("a commit waits") { try master.root("SHOW PROCESSLIST").contains("Waiting for semi-sync ACK") } } catch {
+        do {
+            try waitUntil("a commit waits") {
+                try master.root("SHOW PROCESSLIST").contains("Waiting for semi-sync ACK")
+            }
+        } catch {
             let told = try ["commits", "members", "received", "health"].map { "\($0): \(try master.status($0))" }
-            throw NotInTime(description: "\(error); \(told.joined(separator: "; ")); its database:\n\(try master.root("SHOW PROCESSLIST"))")
+            throw NotInTime(
+                description:
+                    "\(error); \(told.joined(separator: "; ")); its database:\n\(try master.root("SHOW PROCESSLIST"))"
+            )
         }
     }
 }

@@ -4,16 +4,31 @@ import Glibc
 import Testing
 
 extension NodeProcess: ReachedDatabase {
-    convenience init(name: String, port: UInt16, in root: String, role: String, master: UInt16?, settings: [String: String]) throws {
+    convenience init(
+        name: String,
+        port: UInt16,
+        in root: String,
+        role: String,
+        master: UInt16?,
+        settings: [String: String]
+    ) throws {
         try self.init(
-            name: name, at: NodeAddress(host: "127.0.0.1", port: port), in: root, binary: Self.binary, role: role,
-            master: master.map { NodeAddress(host: "127.0.0.1", port: $0) }, settings: settings)
+            name: name,
+            at: NodeAddress(host: "127.0.0.1", port: port),
+            in: root,
+            binary: Self.binary,
+            role: role,
+            master: master.map { NodeAddress(host: "127.0.0.1", port: $0) },
+            settings: settings
+        )
     }
 
     static let binary: String = {
         if let chosen = getenv("DDBNODE") { return String(cString: chosen) }
         // The test bundle lies in the folder of the products; the executable that runs it may be swift's own helper.
-        let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") }.map { String($0[..<($0.lastIndex(of: "/") ?? $0.startIndex)]) }
+        let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") }.map {
+            String($0[..<($0.lastIndex(of: "/") ?? $0.startIndex)])
+        }
         let beside = realpath("/proc/self/exe", nil).map { path in
             defer { free(path) }
             let text = String(cString: path)
@@ -74,10 +89,13 @@ extension NodeProcess: ReachedDatabase {
     var logText: String { Files.text(log) ?? "" }
 
     /// Another thread writes the log, so a line may appear only after a reply has shown its event.
-    func logs(_ text: String) -> Bool { (try? waitUntil("it logs \(text)", within: 5) { logText.contains(text) }) != nil }
+    func logs(_ text: String) -> Bool {
+        (try? waitUntil("it logs \(text)", within: 5) { logText.contains(text) }) != nil
+    }
 
-    /// The times in the log at which the first snapshot began to arrive and was in use. They sort as text, and are empty if they are missing.
-    /// A request that the donor refuses does not count, because the node then gives up its turn.
+    /// The times in the log at which the first snapshot began to arrive and was in use. They sort as text, and are
+    /// empty if they are missing. A request that the donor refuses does not count, because the node then gives up its
+    /// turn.
     var firstSnapshotPeriod: (began: Substring, ended: Substring) {
         func time(_ event: String) -> Substring {
             logText.split(separator: "\n").first { $0.contains("msg=\"\(event)\"") }?.prefix { $0 != " " } ?? ""

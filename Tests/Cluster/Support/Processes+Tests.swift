@@ -16,7 +16,10 @@ extension Processes {
         var bytes: [UInt8] = []
         while case let byte = getc(pipe), byte != EOF { bytes.append(UInt8(truncatingIfNeeded: byte)) }
         let status = pclose(pipe)
-        return Ended(output: String(decoding: bytes, as: UTF8.self), code: status & 0x7F == 0 ? status >> 8 & 0xFF : -(status & 0x7F))
+        return Ended(
+            output: String(decoding: bytes, as: UTF8.self),
+            code: status & 0x7F == 0 ? status >> 8 & 0xFF : -(status & 0x7F)
+        )
     }
 
     static func quoted(_ text: String) -> String {
@@ -30,7 +33,9 @@ extension Processes {
     static func hold(_ pid: pid_t) throws {
         kill(pid, SIGSTOP)
         try waitUntil("process \(pid) stands still") {
-            numbers(in: "/proc/\(pid)/task").allSatisfy { thread in state("/proc/\(pid)/task/\(thread)").map { "TZX".contains($0) } ?? true }
+            numbers(in: "/proc/\(pid)/task").allSatisfy { thread in
+                state("/proc/\(pid)/task/\(thread)").map { "TZX".contains($0) } ?? true
+            }
         }
     }
 
@@ -53,7 +58,9 @@ extension Processes {
         defer { closedir(folder) }
         var numbers: [pid_t] = []
         while let entry = readdir(folder) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self)) }
+            let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
+            }
             if let number = pid_t(name) { numbers.append(number) }
         }
         return numbers

@@ -4,7 +4,8 @@ import Glibc
 import Synchronization
 import Testing
 
-/// Writers who give each transaction an id and send it, to whatever node, until they know that it is committed: often they leave before the answer.
+/// Writers who give each transaction an id and send it, to whatever node, until they know that it is committed: often
+/// they leave before the answer.
 final class RepeatingLoad: Sendable {
     private let ports: [UInt16]
     private let isOver = Atomic(false)
@@ -43,7 +44,9 @@ final class RepeatingLoad: Sendable {
     /// True when the transaction is known to be committed.
     private func attempt(_ tag: String) throws -> Bool {
         let client = try Client(port: ports.randomElement() ?? 0, timeout: 20)
-        if Int.random(in: 0..<4) == 0, try client.run(".outcome \(tag)").fields["outcome"] == "committed" { return true }
+        if Int.random(in: 0..<4) == 0, try client.run(".outcome \(tag)").fields["outcome"] == "committed" {
+            return true
+        }
         let insert = "INSERT INTO w.rows VALUES ('\(tag)')"
         let isSingle = tag.utf8.reduce(0, { $0 &+ $1 }) % 2 == 0
         sent.add(1, ordering: .relaxed)
@@ -66,7 +69,10 @@ final class RepeatingLoad: Sendable {
         let committed = committed.withLock { $0 }
         let lost = committed.filter { counts[$0] == nil }
         try #require(lost.isEmpty, "\(lost.count) of \(committed.count) are lost: \(lost.prefix(5))")
-        try #require(counts.allSatisfy { $0.value == "1" }, "there twice: \(counts.filter { $0.value != "1" }.prefix(5))")
+        try #require(
+            counts.allSatisfy { $0.value == "1" },
+            "there twice: \(counts.filter { $0.value != "1" }.prefix(5))"
+        )
         #expect(sent.load(ordering: .relaxed) > committed.count, "none was sent again")
     }
 }

@@ -10,12 +10,22 @@ extension Cluster {
             let source = leader ?? master
             let result = Result {
                 let wanted = try Contents(source)
-                return try nodes.flatMap { node in try wanted.differences(Contents(node)).map { "\(node.name): \($0)" } }
+                return try nodes.flatMap { node in try wanted.differences(Contents(node)).map { "\(node.name): \($0)" }
+                }
             }
-            // A master writes something itself now and then, which may come in between, and may drop a table that was just listed.
-            if (try? result.get()) != [], attempt < 10, try source.connect().value("SELECT @@gtid_binlog_pos") != position { continue }
+            // A master writes something itself now and then, which may come in between, and may drop a table that was
+            // just listed.
+            if (try? result.get()) != [], attempt < 10,
+                try source.connect().value("SELECT @@gtid_binlog_pos") != position
+            {
+                continue
+            }
             let differences = try result.get()
-            try #require(differences.isEmpty, "\(differences.prefix(10).joined(separator: "\n"))", sourceLocation: location)
+            try #require(
+                differences.isEmpty,
+                "\(differences.prefix(10).joined(separator: "\n"))",
+                sourceLocation: location
+            )
             return
         }
     }
@@ -26,11 +36,15 @@ extension Cluster {
     }
 
     /// Waits until every slave has applied what the master has now; that position.
-    @discardableResult func waitForSlaves(within seconds: Int = 60, at location: SourceLocation = #_sourceLocation) throws -> String {
+    @discardableResult func waitForSlaves(within seconds: Int = 60, at location: SourceLocation = #_sourceLocation)
+        throws -> String
+    {
         let source = leader ?? master
         let gtid = try source.connect().value("SELECT @@gtid_binlog_pos") ?? ""
         guard !gtid.isEmpty else { return gtid }
-        for slave in nodes where slave !== source { try slave.connect(timeout: seconds + 30).ok(".wait \(gtid) \(seconds * 1000)", at: location) }
+        for slave in nodes where slave !== source {
+            try slave.connect(timeout: seconds + 30).ok(".wait \(gtid) \(seconds * 1000)", at: location)
+        }
         return gtid
     }
 }
@@ -49,7 +63,11 @@ struct Contents {
         try addTables(client)
         try addRoutines(client)
         // The nodes' own accounts, and root@localhost, are not replicated.
-        let accounts = "SELECT User, Host, Priv FROM mysql.global_priv WHERE User NOT LIKE 'ddbnode%' AND (User, Host) <> ('root', 'localhost')"
+        let accounts =
+            """
+            SELECT User, Host, Priv FROM mysql.global_priv WHERE User NOT LIKE 'ddbnode%' AND (User, Host) <> ('root', \
+            'localhost')
+            """
         for row in try client.ok(accounts).rows {
             lines["account \(row[0] ?? "")@\(row[1] ?? "")"] = row[2]
         }
@@ -58,22 +76,32 @@ struct Contents {
             // The time of a grant is the node's own.
             let filter = table == "tables_priv" ? "WHERE User NOT LIKE 'ddbnode%'" : ""
             let rows = try client.ok("SELECT \(columns) FROM mysql.\(table) \(filter) ORDER BY 1, 2, 3").rows
-            lines["grants in \(table)"] = "\(rows.map { $0.filter { $0?.wholeMatch(of: /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/) == nil } })"
+            lines["grants in \(table)"] =
+                "\(rows.map { $0.filter { $0?.wholeMatch(of: /\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/) == nil } })"
         }
     }
 
     private mutating func addDatabases(_ client: Client) throws {
-        for name in try client.rows("SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.systems)") {
+        for name in try client.rows(
+            "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.systems)"
+        ) {
             lines["database \(name)"] = try client.ok("SHOW CREATE DATABASE `\(name)`").rows[0][1]
         }
     }
 
     private mutating func addTables(_ client: Client) throws {
-        let sql = "SELECT table_schema, table_name, table_type FROM information_schema.tables WHERE table_schema NOT IN \(Self.systems)"
+        let sql =
+            """
+            SELECT table_schema, table_name, table_type FROM information_schema.tables WHERE table_schema NOT IN \
+            \(Self.systems)
+            """
         for row in try client.ok(sql).rows {
             let name = "`\(row[0] ?? "")`.`\(row[1] ?? "")`"
             // The next AUTO_INCREMENT is not replicated where a rollback left a gap at the end.
-            let definition = try client.ok("SHOW CREATE TABLE \(name)").rows[0][1]?.replacing(/\ AUTO_INCREMENT=\d+/, with: "")
+            let definition = try client.ok("SHOW CREATE TABLE \(name)").rows[0][1]?.replacing(
+                /\ AUTO_INCREMENT=\d+/,
+                with: ""
+            )
             lines["definition of \(name)"] = definition
             switch row[2] {
             case "BASE TABLE":
@@ -86,24 +114,35 @@ struct Contents {
     }
 
     private mutating func addRoutines(_ client: Client) throws {
-        for row in try client.ok("SELECT routine_type, routine_schema, routine_name FROM information_schema.routines WHERE routine_schema <> 'sys'")
-            .rows
-        {
+        for row in try client.ok(
+            """
+            SELECT routine_type, routine_schema, routine_name FROM information_schema.routines WHERE routine_schema <> \
+            'sys'
+            """
+        )
+        .rows {
             let (kind, name) = (row[0] ?? "", "`\(row[1] ?? "")`.`\(row[2] ?? "")`")
             lines["\(kind) \(name)"] = try client.ok("SHOW CREATE \(kind) \(name)").rows[0][2]
         }
-        for row in try client.ok("SELECT trigger_schema, trigger_name FROM information_schema.triggers WHERE trigger_schema <> 'sys'").rows {
+        for row in try client.ok(
+            "SELECT trigger_schema, trigger_name FROM information_schema.triggers WHERE trigger_schema <> 'sys'"
+        ).rows {
             let name = "`\(row[0] ?? "")`.`\(row[1] ?? "")`"
             lines["trigger \(name)"] = try client.ok("SHOW CREATE TRIGGER \(name)").rows[0][2]
         }
         // Whether an event is on differs by design: it runs where its changes come from.
-        let events = "SELECT event_schema, event_name, event_definition, interval_value, interval_field, on_completion FROM information_schema.events"
+        let events =
+            """
+            SELECT event_schema, event_name, event_definition, interval_value, interval_field, on_completion FROM \
+            information_schema.events
+            """
         for row in try client.ok(events).rows { lines["event \(row[0] ?? "").\(row[1] ?? "")"] = "\(row[2...])" }
     }
 
     func differences(_ other: Contents) -> [String] {
         Set(lines.keys).union(other.lines.keys).sorted().compactMap { key in
-            lines[key] == other.lines[key] ? nil : "\(key): \(lines[key] ?? "missing") on the master, \(other.lines[key] ?? "missing") here"
+            lines[key] == other.lines[key]
+                ? nil : "\(key): \(lines[key] ?? "missing") on the master, \(other.lines[key] ?? "missing") here"
         }
     }
 }

@@ -11,14 +11,25 @@ struct Stranger {
     private static func hello(_ node: NodeProcess) -> Frame {
         .hello(
             Frame.Hello(
-                cluster: "ddb", uuid: uuid, id: 0, address: "127.0.0.1:1", nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)), proof: []))
+                cluster: "ddb",
+                uuid: uuid,
+                id: 0,
+                address: "127.0.0.1:1",
+                nonce: Frame.Hello.nonce([UInt8](repeating: 7, count: 32)),
+                proof: []
+            )
+        )
     }
 
     /// A link that joins, and asks for all of the log.
-    static func link(to node: NodeProcess) throws -> Client { try connect(to: node, ".link 1\n", .profile(NodeProfile()), .resume([])) }
+    static func link(to node: NodeProcess) throws -> Client {
+        try connect(to: node, ".link 1\n", .profile(NodeProfile()), .resume([]))
+    }
 
     /// A connection between peers, which asks for a copy of the database.
-    static func snapshot(of node: NodeProcess) throws -> Client { try connect(to: node, ".peer 1\n", .snapshotWanted(.physical)) }
+    static func snapshot(of node: NodeProcess) throws -> Client {
+        try connect(to: node, ".peer 1\n", .snapshotWanted(.physical))
+    }
 
     private static func connect(to node: NodeProcess, _ line: String, _ frames: Frame...) throws -> Client {
         let client = try node.connect(timeout: 10)
@@ -36,16 +47,22 @@ struct Holdings: CustomStringConvertible {
     init(_ node: NodeProcess) throws {
         descriptors = Processes.count(in: "/proc/\(node.pid)/fd")
         threads = Processes.count(in: "/proc/\(node.pid)/task")
-        let asked = node.mariadb("SELECT COUNT(*) FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND command <> 'Daemon'")
-        guard asked.code == 0, let count = Int(asked.output) else { throw NotInTime(description: "the database does not say: \(asked.output)") }
+        let asked = node.mariadb(
+            "SELECT COUNT(*) FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND command <> 'Daemon'"
+        )
+        guard asked.code == 0, let count = Int(asked.output) else {
+            throw NotInTime(description: "the database does not say: \(asked.output)")
+        }
         connections = count
     }
 
     var description: String { "\(descriptors) descriptors, \(threads) threads, \(connections) database connections" }
 
-    /// No more than before, but for what the pool keeps open for its next use, and threads that the system keeps for theirs.
+    /// No more than before, but for what the pool keeps open for its next use, and threads that the system keeps for
+    /// theirs.
     func isBack(to before: Holdings, kept: Int) -> Bool {
-        descriptors <= before.descriptors + kept && threads <= before.threads + 8 && connections <= before.connections + kept
+        descriptors <= before.descriptors + kept && threads <= before.threads + 8
+            && connections <= before.connections + kept
     }
 }
 

@@ -9,7 +9,11 @@ final class Terminal {
     init(_ command: String) throws {
         name = "ddbterminal-\(Ports.next())"
         let ended = Processes.shell(
-            "env -u TMUX LC_ALL=C.UTF-8 tmux -L \(name) -f /dev/null new-session -d -x 160 -y 60 \(Processes.quoted("HOME=/nonexistent \(command)"))")
+            """
+            env -u TMUX LC_ALL=C.UTF-8 tmux -L \(name) -f /dev/null new-session -d -x 160 -y 60 \
+            \(Processes.quoted("HOME=/nonexistent \(command)"))
+            """
+        )
         try #require(ended.code == 0, "\(ended.output)")
     }
 
@@ -24,9 +28,10 @@ final class Terminal {
 
     /// What stands there, without blank lines.
     var screen: [String] {
-        Processes.shell("tmux -L \(name) capture-pane -p 2>/dev/null").output.split(separator: "\n").map(String.init).filter {
-            !$0.allSatisfy(\.isWhitespace)
-        }
+        Processes.shell("tmux -L \(name) capture-pane -p 2>/dev/null").output.split(separator: "\n").map(String.init)
+            .filter {
+                !$0.allSatisfy(\.isWhitespace)
+            }
     }
 
     /// The program has ended.

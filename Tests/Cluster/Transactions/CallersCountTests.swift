@@ -2,26 +2,38 @@ import ClusterHarness
 import Testing
 
 extension ClusterTier {
-    /// A routine or a compound statement may read the counts of the session's earlier statements. It gets the right ones or error 1105.
+    /// A routine or a compound statement may read the counts of the session's earlier statements. It gets the right
+    /// ones or error 1105.
     @Suite struct CallersCountTests {
-        private static let query = "SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_7 LIMIT 1", insert = "INSERT INTO t (n) VALUES (1), (2), (3)"
+        private static let query = "SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_7 LIMIT 1",
+            insert = "INSERT INTO t (n) VALUES (1), (2), (3)"
         private static let schema = [
             "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT)", "CREATE TABLE kept (n INT)",
-            "CREATE PROCEDURE report_found() SELECT FOUND_ROWS()", "CREATE FUNCTION get_found() RETURNS INT RETURN FOUND_ROWS()",
-            "CREATE PROCEDURE report_changed() BEGIN DECLARE n INT; DECLARE EXIT HANDLER FOR 1062 SELECT 0; SET n = ROW_COUNT(); SELECT n; END",
-            "CREATE FUNCTION get_changed() RETURNS INT RETURN ROW_COUNT()", "CREATE PROCEDURE passing_on() CALL report_found()",
+            "CREATE PROCEDURE report_found() SELECT FOUND_ROWS()",
+            "CREATE FUNCTION get_found() RETURNS INT RETURN FOUND_ROWS()",
+            """
+            CREATE PROCEDURE report_changed() BEGIN DECLARE n INT; DECLARE EXIT HANDLER FOR 1062 SELECT 0; SET n = \
+            ROW_COUNT(); SELECT n; END
+            """,
+            "CREATE FUNCTION get_changed() RETURNS INT RETURN ROW_COUNT()",
+            "CREATE PROCEDURE passing_on() CALL report_found()",
             "CREATE PROCEDURE report_warnings() SELECT @@warning_count", "CREATE PROCEDURE idle() BEGIN END",
             "CREATE PROCEDURE page() \(query)", "CREATE TABLE named (report_found INT)",
             "CREATE PROCEDURE own() BEGIN DECLARE n INT; SELECT COUNT(*) INTO n FROM t; CALL report_found(); END",
         ]
         /// Each reader follows its statement, and returns this value on one server.
         private static let cases: [(first: String, reader: String, value: String)] = [
-            (query, "CALL report_found()", "7"), (query, "CALL passing_on()", "7"), (query, "EXECUTE IMMEDIATE 'CALL report_found()'", "7"),
+            (query, "CALL report_found()", "7"), (query, "CALL passing_on()", "7"),
+            (query, "EXECUTE IMMEDIATE 'CALL report_found()'", "7"),
             (query, "INSERT INTO kept VALUES (get_found()) RETURNING n", "7"),
             (query, "DO 1; INSERT INTO kept VALUES (FOUND_ROWS()) RETURNING n", "7"),
-            (query, "BEGIN NOT ATOMIC DECLARE n INT; SET n = FOUND_ROWS(); INSERT INTO kept VALUES (n); SELECT n; END", "7"),
+            (
+                query,
+                "BEGIN NOT ATOMIC DECLARE n INT; SET n = FOUND_ROWS(); INSERT INTO kept VALUES (n); SELECT n; END", "7"
+            ),
             (insert, "CALL report_changed()", "3"), (insert, "SELECT get_changed()", "3"),
-            (insert, "BEGIN NOT ATOMIC DECLARE n INT; SET n = ROW_COUNT(); SELECT n; END", "3"), ("SELECT 1 / 0", "CALL report_warnings()", "1"),
+            (insert, "BEGIN NOT ATOMIC DECLARE n INT; SET n = ROW_COUNT(); SELECT n; END", "3"),
+            ("SELECT 1 / 0", "CALL report_warnings()", "1"),
         ]
 
         private func session(_ node: NodeProcess, _ statements: String...) throws -> Driver {
@@ -45,14 +57,22 @@ extension ClusterTier {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try session(cluster.slave(1), Self.query, "CALL idle()").refused(1105, "SELECT FOUND_ROWS()")
                 #expect(try session(cluster.slave(1), "SELECT 1", "CALL page()").run("SELECT FOUND_ROWS()") == ["7"])
-                let driver = try session(cluster.master, Self.query, "INSERT IGNORE INTO t (n) VALUES ('1x')", "CALL idle()")
+                let driver = try session(
+                    cluster.master,
+                    Self.query,
+                    "INSERT IGNORE INTO t (n) VALUES ('1x')",
+                    "CALL idle()"
+                )
                 #expect(try driver.run("SELECT FOUND_ROWS()") == ["7"])
             }
         }
 
         @Test func `a write that calls no such routine is not refused`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                for sql in ["UPDATE named SET report_found = 1", "EXECUTE IMMEDIATE 'DELETE FROM t'", "DELETE FROM t; SHOW WARNINGS"] {
+                for sql in [
+                    "UPDATE named SET report_found = 1", "EXECUTE IMMEDIATE 'DELETE FROM t'",
+                    "DELETE FROM t; SHOW WARNINGS",
+                ] {
                     let driver = try session(cluster.slave(1), Self.query, "SELECT 1 / 0")
                     #expect(try driver.run(sql) == [], "\(sql)")
                 }
@@ -73,20 +93,28 @@ extension ClusterTier {
         @Test func `DDL in a request does not hide its reads`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 let requests = [
-                    "INSERT INTO kept VALUES (ROW_COUNT()); ALTER TABLE t COMMENT 'a'", "CREATE OR REPLACE TABLE copy SELECT ROW_COUNT() AS n",
+                    "INSERT INTO kept VALUES (ROW_COUNT()); ALTER TABLE t COMMENT 'a'",
+                    "CREATE OR REPLACE TABLE copy SELECT ROW_COUNT() AS n",
                 ]
                 for sql in requests { _ = try session(cluster.master, Self.insert, sql) }
                 #expect(try session(cluster.master).run("SELECT kept.n, copy.n FROM kept, copy") == ["3|3"])
-                try session(cluster.slave(1), Self.query).refused(1105, "ALTER TABLE t COMMENT 'b'; INSERT INTO kept VALUES (FOUND_ROWS())")
+                try session(cluster.slave(1), Self.query).refused(
+                    1105,
+                    "ALTER TABLE t COMMENT 'b'; INSERT INTO kept VALUES (FOUND_ROWS())"
+                )
             }
         }
 
         @Test func `a count that is on another node is refused`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                for (first, reader, _) in Self.cases where first != Self.insert { try session(cluster.slave(1), first).refused(1105, reader) }
+                for (first, reader, _) in Self.cases where first != Self.insert {
+                    try session(cluster.slave(1), first).refused(1105, reader)
+                }
                 try session(cluster.slave(1), Self.insert).refused(1105, "SELECT get_changed()")
                 #expect(try session(cluster.slave(1), Self.query).run("CALL own()") == ["1"])
-                try session(cluster.slave(1), Self.query).run("CREATE PROCEDURE later() BEGIN CALL report_found(); DO FOUND_ROWS(); END")
+                try session(cluster.slave(1), Self.query).run(
+                    "CREATE PROCEDURE later() BEGIN CALL report_found(); DO FOUND_ROWS(); END"
+                )
                 #expect(try session(cluster.master).run("SELECT COUNT(*) FROM kept") == ["0"])
             }
         }
@@ -95,11 +123,17 @@ extension ClusterTier {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 let nodes = (isKill ? [] : [cluster.master]) + [cluster.slave(1), cluster.slave(2)]
                 let sessions = try nodes.flatMap { node in
-                    try Self.cases.filter { $0.first == Self.query }.map { ($0, try session(node, "BEGIN", $0.first, "COMMIT")) }
-                        + Self.cases.filter { $0.first == Self.insert && !$0.reader.hasPrefix("SELECT") }.map { ($0, try session(node, $0.first)) }
+                    try Self.cases.filter { $0.first == Self.query }.map {
+                        ($0, try session(node, "BEGIN", $0.first, "COMMIT"))
+                    }
+                        + Self.cases.filter { $0.first == Self.insert && !$0.reader.hasPrefix("SELECT") }.map {
+                            ($0, try session(node, $0.first))
+                        }
                 }
                 if isKill { cluster.master.kill() } else { try cluster.switchOver(to: cluster.slave(1)) }
-                for node in nodes { try waitUntil("the node accepts writes") { (try? session(node, "DELETE FROM kept")) != nil } }
+                for node in nodes {
+                    try waitUntil("the node accepts writes") { (try? session(node, "DELETE FROM kept")) != nil }
+                }
                 for (example, driver) in sessions {
                     try driver.refused(1105, example.reader)
                     #expect(try driver.run("CALL own()") == ["1"])

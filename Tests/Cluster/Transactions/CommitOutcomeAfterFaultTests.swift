@@ -15,7 +15,8 @@ extension LongTier {
                 try other.ask("INSERT INTO d.t (v) VALUES (1)")
                 try cluster.waitUntilCommitWaits()
                 let session = try cluster.master.root(
-                    "SELECT id FROM information_schema.processlist WHERE state='Waiting for semi-sync ACK from slave'")
+                    "SELECT id FROM information_schema.processlist WHERE state='Waiting for semi-sync ACK from slave'"
+                )
                 try cluster.master.root("KILL \(session)")
                 #expect(try other.reply().error != nil)
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
@@ -36,7 +37,8 @@ extension LongTier {
                 try gone.ok("INSERT INTO d.t (v) VALUES (2)")
                 try gone.ask("COMMIT")
                 try waitUntil("it is under way") {
-                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info='COMMIT'") == "1"
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info='COMMIT'")
+                        == "1"
                 }
                 gone.abort()
                 #expect(try client.outcome("told") == "open")

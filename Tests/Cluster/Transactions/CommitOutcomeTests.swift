@@ -16,7 +16,11 @@ extension ClusterTier {
                 #expect(try client.value("SELECT LAST_INSERT_ID()") == "1")
                 #expect(try client.ok(".outcome a:1").fields == ["outcome": "committed", "gtid": gtid])
                 let again = try client.ok(under: "a:1", "INSERT INTO d.t (v) VALUES (1)")
-                #expect(again.fields == ["outcome": "committed", "affected": "0", "insert_id": "0", "warnings": "0", "gtid": gtid])
+                #expect(
+                    again.fields == [
+                        "outcome": "committed", "affected": "0", "insert_id": "0", "warnings": "0", "gtid": gtid,
+                    ]
+                )
                 try cluster.master.connect().ok(under: "a:1", "INSERT INTO d.t (v) VALUES (2)")
                 #expect(try client.value(count) == "1")
                 // The id was for that one statement.
@@ -37,8 +41,18 @@ extension ClusterTier {
                 let returned = try client.ok(under: "rows", "INSERT INTO d.t (v) VALUES (1) RETURNING v")
                 #expect(returned.rows == [["1"]] && returned.gtid != nil)
                 #expect(try client.ok(".outcome rows").gtid == returned.gtid)
-                try client.ok("CREATE PROCEDURE d.two() BEGIN INSERT INTO d.t (v) VALUES (2); SELECT 'rows'; INSERT INTO d.t (v) VALUES (3); END")
-                try client.ok("CREATE FUNCTION d.put(v INT) RETURNS INT MODIFIES SQL DATA BEGIN INSERT INTO d.t (v) VALUES (v); RETURN v; END")
+                try client.ok(
+                    """
+                    CREATE PROCEDURE d.two() BEGIN INSERT INTO d.t (v) VALUES (2); SELECT 'rows'; INSERT INTO d.t (v) \
+                    VALUES (3); END
+                    """
+                )
+                try client.ok(
+                    """
+                    CREATE FUNCTION d.put(v INT) RETURNS INT MODIFIES SQL DATA BEGIN INSERT INTO d.t (v) VALUES (v); \
+                    RETURN v; END
+                    """
+                )
                 #expect(try client.ok(under: "call", "CALL d.two()").rows == [["rows"]])
                 try client.ok(under: "function", "SELECT d.put(4)")
                 try client.ok("PREPARE p FROM 'INSERT INTO d.t (v) VALUES (5)'")
@@ -62,14 +76,17 @@ extension ClusterTier {
         @Test func `a clock that is set two days forward ends no id`() throws {
             try Cluster.runForOutcomes { cluster, client in
                 try client.ok(under: "a:1", "INSERT INTO d.t (v) VALUES (1)")
-                // A master deletes expired rows soon after its start and then once a minute. The rows are changed between the two.
+                // A master deletes expired rows soon after its start and then once a minute. The rows are changed
+                // between the two.
                 try cluster.master.root("INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('expired', 1)")
                 try cluster.master.stop()
                 try cluster.master.launch()
                 try cluster.master.waitUntilServing()
                 try waitUntil("the expiry has run") { try cluster.master.connect().outcome("expired") == "none" }
                 try cluster.master.root("UPDATE ddbnode.outcomes SET at_ms = at_ms - 172800000")
-                try cluster.master.root("INSERT INTO ddbnode.outcomes (id, at_ms) SELECT 'old', MIN(at_ms) - 86500000 FROM ddbnode.outcomes")
+                try cluster.master.root(
+                    "INSERT INTO ddbnode.outcomes (id, at_ms) SELECT 'old', MIN(at_ms) - 86500000 FROM ddbnode.outcomes"
+                )
                 try cluster.waitForSlaves()
                 try cluster.master.stop()
                 try cluster.master.launch()
@@ -103,8 +120,8 @@ extension ClusterTier {
         @Test func `what commits by itself can't have an id, and is not run`() throws {
             try Cluster.runForOutcomes(slaves: 0, ["session": #"{"multiStatements": true}"#]) { cluster, client in
                 for sql in [
-                    "CREATE TABLE d.u (v INT)", "DROP TABLE d.t", "TRUNCATE d.t", "LOCK TABLES d.t WRITE", "INSERT INTO d.other SELECT ROW_COUNT()",
-                    "XA START 'x'", "FLUSH TABLES",
+                    "CREATE TABLE d.u (v INT)", "DROP TABLE d.t", "TRUNCATE d.t", "LOCK TABLES d.t WRITE",
+                    "INSERT INTO d.other SELECT ROW_COUNT()", "XA START 'x'", "FLUSH TABLES",
                     "INSERT INTO d.t (v) VALUES (1); INSERT INTO d.t (v) VALUES (2)",
                     "BEGIN NOT ATOMIC INSERT INTO d.t (v) VALUES (1); COMMIT; END",
                 ] {
@@ -147,7 +164,9 @@ extension ClusterTier {
                 try cluster.master.stop()
                 cluster.master.settings["authentication"] = #""accounts""#
                 try cluster.master.launch()
-                try waitUntil("it serves") { (try? cluster.master.connect().run(".auth jessy secret").error == nil) ?? false }
+                try waitUntil("it serves") {
+                    (try? cluster.master.connect().run(".auth jessy secret").error == nil) ?? false
+                }
                 let jessy = try cluster.master.connect()
                 try jessy.ok(".auth jessy secret")
                 for _ in 0..<2 { try jessy.ok(under: "x", "INSERT INTO d.t (v) VALUES (1)") }
@@ -162,7 +181,10 @@ extension ClusterTier {
                 let gtid = try far.ok(under: "s1", "INSERT INTO d.t (v) VALUES (1)").gtid
                 #expect(try far.value(count) == "1", "its own write")
                 #expect(try far.ok(".outcome s1").fields["outcome"] == "committed")
-                #expect(try cluster.slave(2).connect().ok(under: "s1", "INSERT INTO d.t (v) VALUES (1)").fields["outcome"] == "committed")
+                #expect(
+                    try cluster.slave(2).connect().ok(under: "s1", "INSERT INTO d.t (v) VALUES (1)").fields["outcome"]
+                        == "committed"
+                )
                 #expect(try client.ok(".outcome s1").gtid == gtid)
                 try far.refused("BAD-REQUEST", under: "s2", "CREATE TABLE d.u (v INT)")
 
@@ -198,9 +220,14 @@ extension ClusterTier {
             try Cluster.runForOutcomes(slaves: 0, ["outcomes": #"{"keepMs": 1000}"#]) { cluster, client in
                 for number in 0..<700 { try client.send(".id old-\(number)\nINSERT INTO d.other VALUES (\(number))\n") }
                 for _ in 0..<1400 { #expect(try client.reply().error == nil) }
-                try waitUntil("the old ones are gone") { try client.value("SELECT COUNT(*) FROM ddbnode.outcomes") == "0" }
+                try waitUntil("the old ones are gone") {
+                    try client.value("SELECT COUNT(*) FROM ddbnode.outcomes") == "0"
+                }
                 #expect(try client.outcome("old-0") == "none")
-                #expect(try client.ok(under: "old-0", "INSERT INTO d.other VALUES (1)").fields["affected"] == "1", "it counts as new")
+                #expect(
+                    try client.ok(under: "old-0", "INSERT INTO d.other VALUES (1)").fields["affected"] == "1",
+                    "it counts as new"
+                )
             }
         }
     }

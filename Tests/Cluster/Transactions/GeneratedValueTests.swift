@@ -6,15 +6,25 @@ extension ClusterTier {
     /// A value that a client has received stays its own after a change of master.
     @Suite struct GeneratedValueTests {
         /// The master keeps its role while the test holds the slaves.
-        private static let slowElections = ["failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "clientWaitMs": 30000}"#]
+        private static let slowElections = [
+            "failover": #"{"mode": "automatic", "electionTimeoutMs": 3000, "clientWaitMs": 30000}"#
+        ]
 
         private func waitForCommits(_ count: Int, on master: NodeProcess) throws {
-            let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE IN ('Waiting for semi-sync ACK from slave', 'Commit')"
+            let waiting =
+                """
+                SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE IN ('Waiting for semi-sync ACK from \
+                slave', 'Commit')
+                """
             try waitUntil("\(count) commits wait") { try Int(master.root(waiting)) ?? 0 >= count }
         }
 
-        @Test(arguments: [false, true]) func `LAST_INSERT_ID() is that of a write whose reply was lost`(isExplicit: Bool) throws {
-            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) { cluster, session in
+        @Test(arguments: [false, true]) func `LAST_INSERT_ID() is that of a write whose reply was lost`(
+            isExplicit: Bool
+        ) throws {
+            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) {
+                cluster,
+                session in
                 nonisolated(unsafe) let driver = try session("INSERT INTO t VALUES (NULL)")
                 let before = try driver.run("SELECT @@last_gtid")
                 try driver.reset()
@@ -29,21 +39,31 @@ extension ClusterTier {
                 cluster.master.kill()
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
                 _ = try insert.value()
-                #expect(try driver.run("SELECT LAST_INSERT_ID(), MAX(id), COUNT(*) FROM t") == [isExplicit ? "2|50|3" : "3|3|3"])
+                #expect(
+                    try driver.run("SELECT LAST_INSERT_ID(), MAX(id), COUNT(*) FROM t") == [
+                        isExplicit ? "2|50|3" : "3|3|3"
+                    ]
+                )
                 #expect(try ![before, [sent], [""]].contains(driver.run("SELECT @@last_gtid")))
             }
         }
 
-        @Test(arguments: [false, true]) func `a write with RETURNING gives the rows of the run that has committed`(isShipped: Bool) throws {
+        @Test(arguments: [false, true]) func `a write with RETURNING gives the rows of the run that has committed`(
+            isShipped: Bool
+        ) throws {
             let schema = ["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v CHAR(36))"]
             try Cluster.runWithGateway(schema, Self.slowElections) { cluster, session in
                 nonisolated(unsafe) let driver = try session("INSERT INTO t VALUES ()")
                 try cluster.waitForSlaves()
                 let root = try Driver(socket: cluster.master.data + "/mariadb.sock", user: "root")
                 // The server keeps the commit out of its binlog.
-                if !isShipped { try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 60000000") }
+                if !isShipped {
+                    try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 60000000")
+                }
                 for slave in cluster.slaves { try slave.hold() }
-                let insert = Background { try driver.run("INSERT INTO t (v) VALUES (UUID()), (UUID()) RETURNING id, v") }
+                let insert = Background {
+                    try driver.run("INSERT INTO t (v) VALUES (UUID()), (UUID()) RETURNING id, v")
+                }
                 try waitForCommits(1, on: cluster.master)
                 _ = try cluster.master.status("role")
                 cluster.master.kill()
@@ -53,12 +73,20 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [false, true]) func `a commit whose connection is killed is stored once`(isAutocommit: Bool) throws {
-            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) { cluster, session in
+        @Test(arguments: [false, true]) func `a commit whose connection is killed is stored once`(isAutocommit: Bool)
+            throws
+        {
+            try Cluster.runWithGateway(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"], Self.slowElections) {
+                cluster,
+                session in
                 let root = try Driver(socket: cluster.master.data + "/mariadb.sock", user: "root")
-                // The server ends the wait below if anyone waits for the commit's locks. So the expiry of outcomes must stop at an earlier row.
-                for sql in ["BEGIN", "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('ddbnode:0', 0)"] { try root.run(sql) }
-                nonisolated(unsafe) let driver = try isAutocommit ? session("DO 0") : session("BEGIN", "INSERT INTO t VALUES ()")
+                // The server ends the wait below if anyone waits for the commit's locks. So the expiry of outcomes must
+                // stop at an earlier row.
+                for sql in ["BEGIN", "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('ddbnode:0', 0)"] {
+                    try root.run(sql)
+                }
+                nonisolated(unsafe) let driver =
+                    try isAutocommit ? session("DO 0") : session("BEGIN", "INSERT INTO t VALUES ()")
                 // A KILL closes the socket at once, but does not end this wait.
                 try root.run("SET GLOBAL binlog_commit_wait_count = 100, binlog_commit_wait_usec = 3000000")
                 let commit = Background { try driver.run(isAutocommit ? "INSERT INTO t VALUES ()" : "COMMIT") }
@@ -71,8 +99,8 @@ extension ClusterTier {
 
         @Test func `a replay keeps its IDs only if no other row has had them`() throws {
             let taken = [
-                "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)", "returned": "VALUES (), (), () RETURNING id",
-                "mixed": "VALUES (NULL), (10), (NULL)",
+                "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)",
+                "returned": "VALUES (), (), () RETURNING id", "mixed": "VALUES (NULL), (10), (NULL)",
             ]
             let schema =
                 (taken.keys + ["passed"]).map { "CREATE TABLE \($0) (id SMALLINT AUTO_INCREMENT PRIMARY KEY)" }
@@ -80,7 +108,9 @@ extension ClusterTier {
             try Cluster.runWithGateway(schema, Self.slowElections) { cluster, session in
                 // Each replay stops at the gate, which a session without the gateway closes first.
                 let wait = "SELECT GET_LOCK('gate', 60)"
-                func begin(_ insert: String) throws -> Driver { try session("BEGIN", wait, "SELECT RELEASE_LOCK('gate')", "INSERT INTO \(insert)") }
+                func begin(_ insert: String) throws -> Driver {
+                    try session("BEGIN", wait, "SELECT RELEASE_LOCK('gate')", "INSERT INTO \(insert)")
+                }
                 let losers = try (taken.map { "\($0) \($1)" } + ["shared VALUES (NULL)"]).map(begin)
                 let winner = try begin("passed VALUES (NULL), (NULL)")
                 try session("INSERT INTO passed VALUES (NULL)")
@@ -93,9 +123,12 @@ extension ClusterTier {
                 try other.run(wait)
                 kill(gateway, SIGCONT)
                 for sql in [
-                    "INSERT INTO single VALUES (NULL)", "INSERT INTO several VALUES (3)", "INSERT INTO returned VALUES (3)",
-                    "INSERT INTO shared VALUES (NULL)", "INSERT INTO passed VALUES (NULL)", "INSERT INTO mixed VALUES (11)",
-                ] + (taken.keys + ["passed"]).map({ "DELETE FROM \($0)" }) + ["SELECT RELEASE_LOCK('gate')"] { try other.run(sql) }
+                    "INSERT INTO single VALUES (NULL)", "INSERT INTO several VALUES (3)",
+                    "INSERT INTO returned VALUES (3)", "INSERT INTO shared VALUES (NULL)",
+                    "INSERT INTO passed VALUES (NULL)", "INSERT INTO mixed VALUES (11)",
+                ] + (taken.keys + ["passed"]).map({ "DELETE FROM \($0)" }) + ["SELECT RELEASE_LOCK('gate')"] {
+                    try other.run(sql)
+                }
                 for driver in losers { try driver.refused(1213, "COMMIT") }
                 try winner.run("COMMIT")
                 #expect(try other.run("SELECT id FROM passed") == ["1", "2"])
@@ -103,8 +136,9 @@ extension ClusterTier {
         }
 
         private static let sequenceSchema = [
-            "CREATE SEQUENCE s CACHE 100", "CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(s))", "CREATE VIEW v AS SELECT NEXTVAL(s)",
-            "CREATE FUNCTION f() RETURNS INT RETURN NEXTVAL(s)", "CREATE PROCEDURE p() SELECT f()", "CREATE TABLE u (id INT)",
+            "CREATE SEQUENCE s CACHE 100", "CREATE TABLE t (id INT PRIMARY KEY DEFAULT NEXTVAL(s))",
+            "CREATE VIEW v AS SELECT NEXTVAL(s)", "CREATE FUNCTION f() RETURNS INT RETURN NEXTVAL(s)",
+            "CREATE PROCEDURE p() SELECT f()", "CREATE TABLE u (id INT)",
             "CREATE TRIGGER number BEFORE INSERT ON u FOR EACH ROW SET NEW.id = NEXT VALUE FOR s",
         ]
 
@@ -119,7 +153,9 @@ extension ClusterTier {
                 for _ in 0..<100 { try session("SELECT NEXTVAL(s)") }
                 nonisolated(unsafe) let slow = try Driver(cluster.master, database: "d")
                 let refill = Background { try? slow.run("SELECT NEXTVAL(s), SLEEP(60)") }
-                try waitUntil("the cache is refilled") { try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "201" }
+                try waitUntil("the cache is refilled") {
+                    try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "201"
+                }
                 #expect(try session().run(draw) == ["102"])
                 cluster.master.kill()
                 #expect(try session().run(draw) == ["201"])
@@ -127,12 +163,16 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [1, -1]) func `a transaction draws while DDL waits for it, and its values are not given out again`(step: Int) throws {
+        @Test(arguments: [1, -1])
+        func `a transaction draws while DDL waits for it, and its values are not given out again`(step: Int) throws {
             try Cluster.runWithGateway(["CREATE SEQUENCE s INCREMENT \(step) CACHE 2"]) { cluster, session in
                 let drivers = try (0..<2).map { _ in try session("BEGIN", "SELECT NEXTVAL(s)") }
                 nonisolated(unsafe) let admin = try Driver(cluster.master, database: "d")
                 let alter = Background { try? admin.run("ALTER SEQUENCE s CACHE 50") }
-                let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'Waiting for table metadata lock'"
+                let waiting =
+                    """
+                    SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'Waiting for table metadata lock'
+                    """
                 try waitUntil("the DDL waits") { try cluster.master.root(waiting) == "1" }
                 for value in 3...5 { #expect(try drivers[value % 2].run("SELECT NEXTVAL(s)") == ["\(value * step)"]) }
                 #expect(try drivers[0].refused(1105, "SELECT FOUND_ROWS()").contains("DIAGNOSTICS-GONE"))
@@ -148,9 +188,15 @@ extension ClusterTier {
 
         @Test func `DDL on several sequences in turn ends no transaction`() throws {
             try Cluster.runWithGateway(["CREATE SEQUENCE s0 CACHE 2", "CREATE SEQUENCE s1 NOCACHE"]) { _, session in
-                nonisolated(unsafe) let drivers = try (0..<4).map { _ in try session("SET character_set_results = utf16") }
+                nonisolated(unsafe) let drivers = try (0..<4).map { _ in
+                    try session("SET character_set_results = utf16")
+                }
                 let clients = (0..<4).map { index in
-                    Background { for _ in 0..<40 { for sql in ["BEGIN", "DO NEXTVAL(s\(index % 2))", "COMMIT"] { try drivers[index].run(sql) } } }
+                    Background {
+                        for _ in 0..<40 {
+                            for sql in ["BEGIN", "DO NEXTVAL(s\(index % 2))", "COMMIT"] { try drivers[index].run(sql) }
+                        }
+                    }
                 }
                 let admin = try session()
                 for round in 0..<60 { try admin.run("ALTER SEQUENCE s\(round % 2) CACHE 3") }
@@ -165,24 +211,34 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: [("SELECT NEXTVAL(s); LOCK TABLES s WRITE", true), ("LOCK TABLES s WRITE; SELECT NEXTVAL(s)", false)])
-        func `a draw in a request leaves its mark unless the sequence is locked by then`(sql: String, leavesMark: Bool) throws {
+        @Test(arguments: [
+            ("SELECT NEXTVAL(s); LOCK TABLES s WRITE", true), ("LOCK TABLES s WRITE; SELECT NEXTVAL(s)", false),
+        ])
+        func `a draw in a request leaves its mark unless the sequence is locked by then`(sql: String, leavesMark: Bool)
+            throws
+        {
             try Cluster.runWithGateway(Self.sequenceSchema) { cluster, _ in
                 let driver = try Driver(cluster.master, database: "d", flags: Driver.multiStatements)
                 let before = try cluster.master.root("SELECT next_value FROM ddbnode.sequences")
                 #expect(try driver.run(sql) == ["1"])
-                #expect(try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == (leavesMark ? "101" : before))
+                #expect(
+                    try cluster.master.root("SELECT next_value FROM ddbnode.sequences") == (leavesMark ? "101" : before)
+                )
             }
         }
 
         @Test func `a streamed row follows its mark`() throws {
-            try Cluster.runWithGateway(["CREATE SEQUENCE s CACHE 500", "CREATE VIEW v AS SELECT NEXTVAL(s) AS n FROM seq_1_to_2000"]) {
-                cluster, session in
+            try Cluster.runWithGateway([
+                "CREATE SEQUENCE s CACHE 500", "CREATE VIEW v AS SELECT NEXTVAL(s) AS n FROM seq_1_to_2000",
+            ]) {
+                cluster,
+                session in
                 let (driver, marks) = (try session(), try Driver(cluster.master))
                 var expected = 0
                 for (sql, count) in [
                     ("SELECT NEXTVAL(s), SPACE(1000) FROM seq_1_to_3000", 3000), ("SELECT n, SPACE(1000) FROM v", 2000),
-                    ("SELECT NEXTVAL(s), SPACE(3000000) FROM seq_1_to_2", 2), ("SELECT NEXTVAL(s), SPACE(20000), SLEEP(0.1) FROM seq_1_to_5", 5),
+                    ("SELECT NEXTVAL(s), SPACE(3000000) FROM seq_1_to_2", 2),
+                    ("SELECT NEXTVAL(s), SPACE(20000), SLEEP(0.1) FROM seq_1_to_5", 5),
                 ] {
                     let last = expected + count
                     try driver.stream(sql) { value in
@@ -198,23 +254,34 @@ extension ClusterTier {
 
         /// The master's node finds the replies and the new epoch at the same time.
         @Test func `a reply that is read during the step down gives no value twice`() throws {
-            try Cluster.runWithGateway(Self.sequenceSchema + ["CREATE TABLE gate (id INT PRIMARY KEY)", "INSERT INTO gate VALUES (1)"]) {
-                cluster, session in
+            try Cluster.runWithGateway(
+                Self.sequenceSchema + ["CREATE TABLE gate (id INT PRIMARY KEY)", "INSERT INTO gate VALUES (1)"]
+            ) {
+                cluster,
+                session in
                 for _ in 0..<100 { try session("SELECT NEXTVAL(s)") }
                 let former = cluster.master
                 let gate = try Driver(socket: former.data + "/mariadb.sock", user: "root", database: "d")
                 for sql in ["BEGIN", "SELECT * FROM gate FOR UPDATE"] { try gate.run(sql) }
                 nonisolated(unsafe) let drivers = try (0...24).map { _ in try Driver(former, database: "d") }
                 let refill = Background { try? drivers[0].run("SELECT NEXTVAL(s), SLEEP(60)") }
-                try waitUntil("the cache is refilled") { try former.root("SELECT next_not_cached_value FROM d.s") == "201" }
+                try waitUntil("the cache is refilled") {
+                    try former.root("SELECT next_not_cached_value FROM d.s") == "201"
+                }
                 let draws = (1...24).map { index in
                     Background {
                         var values: [String] = []
-                        try? drivers[index].stream("SELECT NEXTVAL(s) FROM gate LOCK IN SHARE MODE") { values.append($0) }
+                        try? drivers[index].stream("SELECT NEXTVAL(s) FROM gate LOCK IN SHARE MODE") {
+                            values.append($0)
+                        }
                         return values
                     }
                 }
-                let waiting = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'INNODB_ROW_LOCK_CURRENT_WAITS'"
+                let waiting =
+                    """
+                    SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = \
+                    'INNODB_ROW_LOCK_CURRENT_WAITS'
+                    """
                 try waitUntil("all wait at the gate") { try former.root(waiting) == "24" }
                 try former.hold()
                 try gate.run("ROLLBACK")
@@ -242,7 +309,11 @@ extension ClusterTier {
         }
 
         @Test func `a server's first sequence gets its mark, although a routine has only just created it`() throws {
-            let make = "CREATE PROCEDURE make() BEGIN CREATE SEQUENCE s CACHE 10; CREATE TABLE numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s)); END"
+            let make =
+                """
+                CREATE PROCEDURE make() BEGIN CREATE SEQUENCE s CACHE 10; CREATE TABLE numbered (id INT PRIMARY KEY \
+                DEFAULT NEXTVAL(s)); END
+                """
             try Cluster.runWithGateway([make]) { cluster, session in
                 let drawn = try session("CALL make()").run("INSERT INTO numbered () VALUES () RETURNING id")
                 #expect(drawn == ["1"])
@@ -250,14 +321,26 @@ extension ClusterTier {
             }
         }
 
-        @Test func `refills that are logged in the wrong order move no sequence back, and a restart of a sequence holds`() throws {
-            try Cluster.runWithGateway(["CREATE SEQUENCE s NOCACHE", "CREATE SEQUENCE again", "CREATE SEQUENCE gone"]) { cluster, session in
+        @Test
+        func `refills that are logged in the wrong order move no sequence back, and a restart of a sequence holds`()
+            throws
+        {
+            try Cluster.runWithGateway(["CREATE SEQUENCE s NOCACHE", "CREATE SEQUENCE again", "CREATE SEQUENCE gone"]) {
+                cluster,
+                session in
                 let gate = try session("SELECT GET_LOCK('gate', 60)", "DO NEXTVAL(again), NEXTVAL(gone)")
                 nonisolated(unsafe) let slow = try session()
-                let first = Background { try slow.run("SELECT NEXTVAL(s), GET_LOCK('gate', 60) + RELEASE_LOCK('gate')") }
-                try waitUntil("the first has drawn") { try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "2" }
+                let first = Background {
+                    try slow.run("SELECT NEXTVAL(s), GET_LOCK('gate', 60) + RELEASE_LOCK('gate')")
+                }
+                try waitUntil("the first has drawn") {
+                    try cluster.master.root("SELECT next_not_cached_value FROM d.s") == "2"
+                }
                 #expect(try gate.run("SELECT NEXTVAL(s)") == ["2"])
-                for sql in ["DO RELEASE_LOCK('gate')", "ALTER SEQUENCE again RESTART", "DROP SEQUENCE gone", "CREATE SEQUENCE gone"] {
+                for sql in [
+                    "DO RELEASE_LOCK('gate')", "ALTER SEQUENCE again RESTART", "DROP SEQUENCE gone",
+                    "CREATE SEQUENCE gone",
+                ] {
                     try gate.run(sql)
                 }
                 #expect(try first.value() == ["1|2"])

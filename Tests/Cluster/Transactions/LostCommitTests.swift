@@ -6,7 +6,8 @@ import Testing
 
 extension ClusterTier {
     @Suite struct LostCommitTests {
-        /// Drivers on the nodes that live are told of each COMMIT what became of it, also where its master died under it.
+        /// Drivers on the nodes that live are told of each COMMIT what became of it, also where its master died under
+        /// it.
         @Test func `a COMMIT under way when the master dies is answered with what became of it`() throws {
             try Cluster.run(["failover": #"{"mode": "automatic", "clientWaitMs": 20000}"#]) { cluster in
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
@@ -27,7 +28,9 @@ extension ClusterTier {
                     #expect(told.unknown.isEmpty, "\(told.unknown)")
                     if told.answered.contains(where: { $0.from < killedAt && $0.to > killedAt }) { hitCount += 1 }
                     let there = Set(
-                        try cluster.waitForLeader().connect().run("SELECT v FROM d.t").rows.compactMap { $0.first.flatMap { $0 }.flatMap { Int($0) } }
+                        try cluster.waitForLeader().connect().run("SELECT v FROM d.t").rows.compactMap {
+                            $0.first.flatMap { $0 }.flatMap { Int($0) }
+                        }
                     )
                     for commit in told.answered { #expect(there.contains(commit.value) == commit.isDone, "\(commit)") }
                     try leader.launch()
@@ -65,7 +68,9 @@ private final class CommittingLoad: Sendable {
                 let first = (round * 100 + index * Self.driversOnEach + number) * 1_000_000
                 // Python's drivers switch autocommit off; others say BEGIN.
                 let opening = number % 2 == 0 ? "SET autocommit=0" : nil
-                DispatchQueue(label: "driver").async(group: group) { self.write(to: socket, from: first, opening: opening) }
+                DispatchQueue(label: "driver").async(group: group) {
+                    self.write(to: socket, from: first, opening: opening)
+                }
             }
         }
     }

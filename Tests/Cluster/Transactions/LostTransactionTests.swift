@@ -16,7 +16,9 @@ extension ClusterTier {
 
         private func insert(_ id: Int) -> String { "INSERT INTO d.t VALUES (\(id))" }
 
-        private func ids(_ cluster: Cluster) throws -> [String] { try cluster.master.connect().rows("SELECT id FROM d.t ORDER BY id") }
+        private func ids(_ cluster: Cluster) throws -> [String] {
+            try cluster.master.connect().rows("SELECT id FROM d.t ORDER BY id")
+        }
 
         /// Sends them at once; gives each one's error code, "" for none.
         private func codes(_ client: Client, _ requests: [String]) throws -> [String] {
@@ -43,7 +45,10 @@ extension ClusterTier {
                 try lose(cluster)
                 for client in clients {
                     // The second BEGIN was sent before the client was told.
-                    let told = try codes(client, [insert(13), "nonsense", insert(14), "COMMIT", "BEGIN", insert(15), "COMMIT", "SELECT 1"])
+                    let told = try codes(
+                        client,
+                        [insert(13), "nonsense", insert(14), "COMMIT", "BEGIN", insert(15), "COMMIT", "SELECT 1"]
+                    )
                     #expect(told == Array(repeating: lost, count: 8))
                     for sql in [insert(16), "SELECT 1", "SAVEPOINT a", "ROLLBACK TO a", "COMMIT", "SET @x = 1"] {
                         #expect(try client.refused(lost, sql).contains("send ROLLBACK"))
@@ -57,7 +62,11 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a transaction that dies with its master ends at ROLLBACK, sent along or not, and at a BEGIN that was sent later`() throws {
+        @Test
+        func
+            `a transaction that dies with its master ends at ROLLBACK, sent along or not, and at a BEGIN that was sent later`()
+            throws
+        {
             try run { cluster in
                 let clients = try (0..<3).map { _ in try cluster.slave(1).connect() }
                 for (number, client) in clients.enumerated() {
@@ -152,7 +161,9 @@ extension ClusterTier {
                 try other.ok("UPDATE d.t SET id = 12 WHERE id = 2")
                 try client.ok("UPDATE d.t SET id = 11 WHERE id = 1")
                 try other.ask("UPDATE d.t SET id = 21 WHERE id = 1")
-                try waitUntil("it waits") { try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0" }
+                try waitUntil("it waits") {
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0"
+                }
                 #expect(try codes(client, ["UPDATE d.t SET id = 22 WHERE id = 2", insert(70)]) == ["1213", ""])
                 #expect(try other.reply().error == nil)
                 try other.ok("ROLLBACK")

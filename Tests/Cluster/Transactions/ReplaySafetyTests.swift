@@ -13,7 +13,10 @@ extension ClusterTier {
         }
 
         private func counters(_ name: String) -> String {
-            "CREATE TABLE \(name) (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT) SELECT seq AS k, 0 AS n FROM seq_1_to_3"
+            """
+            CREATE TABLE \(name) (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT) SELECT seq AS k, 0 AS n FROM \
+            seq_1_to_3
+            """
         }
 
         private static let patient = ["failover": #"{"mode": "automatic", "clientWaitMs": 60000}"#]
@@ -29,9 +32,12 @@ extension ClusterTier {
         }
 
         @Test func `SET TRANSACTION holds or fails, even after a commit in the same request`() throws {
-            let schema = [counters("t"), "CREATE PROCEDURE p() BEGIN UPDATE t SET n = 1; SET TRANSACTION READ ONLY; END"]
+            let schema = [
+                counters("t"), "CREATE PROCEDURE p() BEGIN UPDATE t SET n = 1; SET TRANSACTION READ ONLY; END",
+            ]
             let requests = [
-                ["ALTER TABLE t FORCE; SET TRANSACTION READ ONLY"], ["UPDATE t SET n = n + 1; SET TRANSACTION READ ONLY"],
+                ["ALTER TABLE t FORCE; SET TRANSACTION READ ONLY"],
+                ["UPDATE t SET n = n + 1; SET TRANSACTION READ ONLY"],
                 ["BEGIN", "UPDATE t SET n = n + 1", "COMMIT; SET TRANSACTION READ ONLY"],
                 ["BEGIN NOT ATOMIC UPDATE t SET n = n + 1; SET TRANSACTION READ ONLY; END"], ["CALL p()"],
             ]
@@ -55,22 +61,33 @@ extension ClusterTier {
         @Test func `an insert ID reaches no other row, and hidden writes happen once`() throws {
             let schema =
                 ["upserted", "replaced", "bumped", "viewed", "untouched"].map(counters) + [
-                    "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY)", "CREATE TABLE notes (id INT AUTO_INCREMENT PRIMARY KEY, v INT)",
-                    "CREATE TABLE outbox (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=900", "CREATE TABLE isam (i INT) ENGINE=MyISAM",
-                    "CREATE TABLE guarded (i INT PRIMARY KEY) SELECT 1 AS i",
+                    "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY)",
+                    "CREATE TABLE notes (id INT AUTO_INCREMENT PRIMARY KEY, v INT)",
+                    "CREATE TABLE outbox (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=900",
+                    "CREATE TABLE isam (i INT) ENGINE=MyISAM", "CREATE TABLE guarded (i INT PRIMARY KEY) SELECT 1 AS i",
                     "CREATE TRIGGER announce AFTER INSERT ON orders FOR EACH ROW INSERT INTO outbox VALUES ()",
                     "CREATE TRIGGER attempt BEFORE INSERT ON guarded FOR EACH ROW INSERT INTO isam VALUES (2)",
-                    "CREATE FUNCTION bump() RETURNS INT BEGIN INSERT INTO bumped (k) VALUES (3) ON DUPLICATE KEY UPDATE n = n + 1; RETURN 1; END",
-                    "CREATE FUNCTION spill() RETURNS INT BEGIN INSERT INTO isam VALUES (1); RETURN 1; END", "CREATE VIEW spilling AS SELECT spill()",
-                    "CREATE FUNCTION touch() RETURNS INT BEGIN UPDATE viewed SET n = n + 1; RETURN 1; END", "CREATE VIEW touching AS SELECT touch()",
+                    """
+                    CREATE FUNCTION bump() RETURNS INT BEGIN INSERT INTO bumped (k) VALUES (3) ON DUPLICATE KEY UPDATE \
+                    n = n + 1; RETURN 1; END
+                    """,
+                    "CREATE FUNCTION spill() RETURNS INT BEGIN INSERT INTO isam VALUES (1); RETURN 1; END",
+                    "CREATE VIEW spilling AS SELECT spill()",
+                    "CREATE FUNCTION touch() RETURNS INT BEGIN UPDATE viewed SET n = n + 1; RETURN 1; END",
+                    "CREATE VIEW touching AS SELECT touch()",
                 ]
             try Cluster.runWithSchema(schema) { cluster in
                 let slave = cluster.slave(1)
                 let continuing = try [
-                    "INSERT INTO upserted (k, n) VALUES (1, 10), (2, 20), (3, 30) ON DUPLICATE KEY UPDATE n = n + VALUES(n)",
+                    """
+                    INSERT INTO upserted (k, n) VALUES (1, 10), (2, 20), (3, 30) ON DUPLICATE KEY UPDATE n = n + \
+                    VALUES(n)
+                    """,
                     "INSERT INTO orders VALUES (2)", "INSERT INTO notes (v) VALUES (bump())", "SELECT * FROM touching",
                 ].map { try session(slave, "BEGIN", $0) }
-                let (spilled, failed) = (try session(slave, "BEGIN", "SELECT * FROM spilling"), try session(slave, "BEGIN"))
+                let (spilled, failed) = (
+                    try session(slave, "BEGIN", "SELECT * FROM spilling"), try session(slave, "BEGIN")
+                )
                 try failed.refused(1062, "INSERT INTO guarded VALUES (1)")
                 try cluster.waitForSlaves()
                 try cluster.replaceMaster()
@@ -85,9 +102,12 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: ["kill", "switchover"]) func `session values survive exactly, or their use fails`(change: String) throws {
+        @Test(arguments: ["kill", "switchover"]) func `session values survive exactly, or their use fails`(
+            change: String
+        ) throws {
             let schema = [
-                counters("t"), "CREATE SEQUENCE s START 100", "CREATE TABLE drawn (id INT DEFAULT NEXTVAL(s))", "CREATE TABLE child (parent INT)",
+                counters("t"), "CREATE SEQUENCE s START 100", "CREATE TABLE drawn (id INT DEFAULT NEXTVAL(s))",
+                "CREATE TABLE child (parent INT)",
                 "CREATE TRIGGER link BEFORE INSERT ON child FOR EACH ROW SET NEW.parent = LASTVAL(s)",
             ]
             try Cluster.runWithSchema(schema) { cluster in
@@ -96,12 +116,25 @@ extension ClusterTier {
                 for (index, node) in nodes.enumerated() {
                     let inserter = try session(node, "INSERT INTO t (n) VALUES (0)")
                     let generated = inserter.insertID
-                    for sql in ["INSERT INTO t (id) VALUES (\(-1 - index))", "INSERT INTO t (k) VALUES (2) ON DUPLICATE KEY UPDATE n = n + 1"] {
+                    for sql in [
+                        "INSERT INTO t (id) VALUES (\(-1 - index))",
+                        "INSERT INTO t (k) VALUES (2) ON DUPLICATE KEY UPDATE n = n + 1",
+                    ] {
                         try inserter.run(sql)
                     }
-                    let (drawer, hidden) = (try session(node, "INSERT INTO drawn VALUES ()"), try session(node, "DO NEXTVAL(s)"))
-                    let counter = try session(node, "SELECT SQL_CALC_FOUND_ROWS k FROM t LIMIT 1 FOR UPDATE", "UPDATE t SET n = n + 1")
-                    let dump = try session(node, "SET time_zone = '+05:00'", "START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT")
+                    let (drawer, hidden) = (
+                        try session(node, "INSERT INTO drawn VALUES ()"), try session(node, "DO NEXTVAL(s)")
+                    )
+                    let counter = try session(
+                        node,
+                        "SELECT SQL_CALC_FOUND_ROWS k FROM t LIMIT 1 FOR UPDATE",
+                        "UPDATE t SET n = n + 1"
+                    )
+                    let dump = try session(
+                        node,
+                        "SET time_zone = '+05:00'",
+                        "START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT"
+                    )
                     checks.append {
                         #expect(try inserter.run("SELECT LAST_INSERT_ID()") == ["\(generated)"])
                         try drawer.refused(1105, "SELECT LASTVAL(s)")
@@ -115,7 +148,11 @@ extension ClusterTier {
                         #expect(try dump.run("SELECT @@time_zone") == ["+05:00"] && !dump.isInTransaction)
                     }
                 }
-                if change == "kill" { try cluster.replaceMaster() } else { try cluster.switchOver(to: cluster.slave(1)) }
+                if change == "kill" {
+                    try cluster.replaceMaster()
+                } else {
+                    try cluster.switchOver(to: cluster.slave(1))
+                }
                 for check in checks { try check() }
             }
         }
@@ -134,8 +171,8 @@ extension ClusterTier {
         @Test func `a session whose ROLLBACK chains never writes under autocommit`() throws {
             let schema = ["CREATE TABLE t (i INT)", "CREATE PROCEDURE chained() SET completion_type = 1"]
             let settings = [
-                "SET completion_type = 1", "SET @@session.completion_type = CONCAT('CH', 'AIN')", "EXECUTE IMMEDIATE 'SET completion_type = CHAIN'",
-                "CALL chained()",
+                "SET completion_type = 1", "SET @@session.completion_type = CONCAT('CH', 'AIN')",
+                "EXECUTE IMMEDIATE 'SET completion_type = CHAIN'", "CALL chained()",
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 #expect(throws: DriverError.self) { try session(cluster.master, "SET GLOBAL completion_type = CHAIN") }
@@ -146,7 +183,12 @@ extension ClusterTier {
                         open.append(try session(node, setting, "BEGIN", "INSERT INTO t VALUES (2)"))
                     }
                 }
-                let plain = try session(cluster.slave(2), "SET completion_type = NO_CHAIN", "BEGIN", "INSERT INTO t VALUES (3)")
+                let plain = try session(
+                    cluster.slave(2),
+                    "SET completion_type = NO_CHAIN",
+                    "BEGIN",
+                    "INSERT INTO t VALUES (3)"
+                )
                 try cluster.replaceMaster()
                 for driver in open { try driver.refused(1927, "ROLLBACK") }
                 try plain.run("COMMIT")
@@ -160,8 +202,8 @@ extension ClusterTier {
                 "CREATE TRIGGER counted AFTER INSERT ON t FOR EACH ROW SET @count = IFNULL(@count, 0) + 1",
             ]
             let values = [
-                "-5", "18446744073709551615", "1/3", "CAST(5 AS DECIMAL)", "1e0/3", "_latin1 x'e4' COLLATE latin1_bin", "x'00ff'", "''", "NULL",
-                "CAST(NULL AS SIGNED)", "REPEAT('ü', 5000)", "UUID()",
+                "-5", "18446744073709551615", "1/3", "CAST(5 AS DECIMAL)", "1e0/3", "_latin1 x'e4' COLLATE latin1_bin",
+                "x'00ff'", "''", "NULL", "CAST(NULL AS SIGNED)", "REPEAT('ü', 5000)", "UUID()",
             ]
             let names = values.indices.map { "@v\($0)" } + ["@`odd name`", "@out", "@inside", "@count"]
             let queries = [
@@ -171,7 +213,14 @@ extension ClusterTier {
             try Cluster.runWithSchema(schema) { cluster in
                 let assignments = "SET " + zip(names, values).map { "\($0) = \($1)" }.joined(separator: ", ")
                 let drivers = try cluster.nodes.map {
-                    try session($0, "SET NAMES utf8mb4", "INSERT INTO t VALUES (1)", assignments, "SELECT @`odd name` := 1", "CALL p(@out)")
+                    try session(
+                        $0,
+                        "SET NAMES utf8mb4",
+                        "INSERT INTO t VALUES (1)",
+                        assignments,
+                        "SELECT @`odd name` := 1",
+                        "CALL p(@out)"
+                    )
                 }
                 let before = try drivers.map { try queries.map($0.run) }
                 for target in [cluster.slave(1), cluster.slave(2)] {
@@ -190,12 +239,17 @@ extension ClusterTier {
                 let values = "SET @text = 'é', @whole = 12, @decimal = 1.50, @double = 25e-1"
                 let drivers = try cluster.nodes.map { try session($0, values, "SET character_set_connection = utf16") }
                 try cluster.switchOver(to: cluster.slave(1))
-                for driver in drivers { #expect(try driver.run("SELECT @text, @whole, @decimal, @double") == ["é|12|1.50|2.5"]) }
+                for driver in drivers {
+                    #expect(try driver.run("SELECT @text, @whole, @decimal, @double") == ["é|12|1.50|2.5"])
+                }
             }
         }
 
         @Test func `a function's assignment to a carried variable reaches the next write`() throws {
-            let schema = ["CREATE TABLE t (i INT)", "CREATE FUNCTION keep(a INT) RETURNS INT BEGIN SELECT a INTO @x; RETURN a; END"]
+            let schema = [
+                "CREATE TABLE t (i INT)",
+                "CREATE FUNCTION keep(a INT) RETURNS INT BEGIN SELECT a INTO @x; RETURN a; END",
+            ]
             try Cluster.runWithSchema(schema) { cluster in
                 let driver = try session(cluster.slave(2), "SET @x = 1")
                 try cluster.switchOver(to: cluster.slave(1))
@@ -207,11 +261,16 @@ extension ClusterTier {
 
         @Test func `the clock advances in a replay, so that no history row is lost`() throws {
             let middles = [
-                ["SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_2 LIMIT 1", "UPDATE h SET v = FOUND_ROWS()", "UPDATE h SET v = 3"],
+                [
+                    "SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_2 LIMIT 1", "UPDATE h SET v = FOUND_ROWS()",
+                    "UPDATE h SET v = 3",
+                ],
                 ["UPDATE h SET v = 2; UPDATE h SET v = 3"],
                 ["BEGIN NOT ATOMIC UPDATE h SET v = 2; UPDATE h SET v = 3; END"],
             ]
-            let schema = middles.indices.map { "CREATE TABLE h\($0) (k INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING SELECT 1 AS k, 0 AS v" }
+            let schema = middles.indices.map {
+                "CREATE TABLE h\($0) (k INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING SELECT 1 AS k, 0 AS v"
+            }
             try Cluster.runWithSchema(schema, Self.patient) { cluster in
                 let drivers = try middles.enumerated().map { index, middle in
                     let driver = try Driver(cluster.slave(1), database: "d", flags: Driver.multiStatements)
@@ -233,14 +292,25 @@ extension ClusterTier {
             let schema = [counters("t"), "CREATE TABLE plain (i INT)", "CREATE SEQUENCE s"]
             try Cluster.runWithSchema(schema) { cluster in
                 for node in [cluster.master, cluster.slave(1)] {
-                    let driver = try session(node, "INSERT INTO plain VALUES (0)", "PREPARE found FROM 'SELECT FOUND_ROWS()'", "BEGIN")
-                    for sql in ["SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_7 LIMIT 1", "INSERT INTO t (n) VALUES (1)"] { try driver.run(sql) }
+                    let driver = try session(
+                        node,
+                        "INSERT INTO plain VALUES (0)",
+                        "PREPARE found FROM 'SELECT FOUND_ROWS()'",
+                        "BEGIN"
+                    )
+                    for sql in ["SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_7 LIMIT 1", "INSERT INTO t (n) VALUES (1)"]
+                    { try driver.run(sql) }
                     #expect(try driver.run("EXECUTE found") == ["7"])
-                    for sql in ["INSERT INTO t (n) VALUES (1)", "INSERT INTO plain SELECT * FROM seq_1_to_5"] { try driver.run(sql) }
+                    for sql in ["INSERT INTO t (n) VALUES (1)", "INSERT INTO plain SELECT * FROM seq_1_to_5"] {
+                        try driver.run(sql)
+                    }
                     #expect(try driver.run("SELECT FOUND_ROWS()") == ["5"])
                     try driver.run("COMMIT")
                 }
-                let forwarded = try session(cluster.slave(1), "SELECT SQL_CALC_FOUND_ROWS k FROM t WHERE k > 0 LIMIT 1 FOR UPDATE")
+                let forwarded = try session(
+                    cluster.slave(1),
+                    "SELECT SQL_CALC_FOUND_ROWS k FROM t WHERE k > 0 LIMIT 1 FOR UPDATE"
+                )
                 try forwarded.run("INSERT INTO t (n) VALUES (1)")
                 #expect(try forwarded.run("SELECT FOUND_ROWS()") == ["3"])
                 let driver = try session(cluster.slave(2), "INSERT INTO plain VALUES (0)")
@@ -256,7 +326,9 @@ extension ClusterTier {
                 let drivers = try cluster.nodes.map { try session($0, "SET autocommit = 0", "SAVEPOINT s") }
                 try cluster.switchOver(to: cluster.slave(1))
                 for driver in drivers {
-                    for sql in ["UPDATE t SET n = 1", "ROLLBACK TO s", "COMMIT", "SAVEPOINT s", "COMMIT"] { try driver.run(sql) }
+                    for sql in ["UPDATE t SET n = 1", "ROLLBACK TO s", "COMMIT", "SAVEPOINT s", "COMMIT"] {
+                        try driver.run(sql)
+                    }
                     try driver.refused(1305, "ROLLBACK TO s")
                     #expect(try driver.run("SELECT SUM(n) FROM t") == ["0"])
                 }
@@ -289,11 +361,18 @@ extension ClusterTier {
 
         @Test func `autocommit stays on if it was switched on during a switchover`() throws {
             try Cluster.runWithSchema([counters("t"), "CREATE SEQUENCE s"], Self.patient) { cluster in
-                nonisolated(unsafe) let driver = try session(cluster.slave(2), "SET autocommit = 0", "UPDATE t SET n = 1", "COMMIT")
+                nonisolated(unsafe) let driver = try session(
+                    cluster.slave(2),
+                    "SET autocommit = 0",
+                    "UPDATE t SET n = 1",
+                    "COMMIT"
+                )
                 let blocker = try session(cluster.master, "XA START 'blocker'", "UPDATE t SET n = 2")
                 let switchover = try beginSwitchover(cluster)
                 let client = Background { try driver.run("SET autocommit = 1") }
-                try waitUntil("the statement waits") { try blocker.run("SHOW PROCESSLIST").contains { $0.contains("SET autocommit = 1") } }
+                try waitUntil("the statement waits") {
+                    try blocker.run("SHOW PROCESSLIST").contains { $0.contains("SET autocommit = 1") }
+                }
                 for sql in ["XA END 'blocker'", "XA ROLLBACK 'blocker'"] { try blocker.run(sql) }
                 try switchover.value()
                 _ = try client.value()
@@ -309,7 +388,9 @@ extension ClusterTier {
                 let clients = Background {
                     for round in 0..<100_000 where !isOver.load(ordering: .relaxed) {
                         let driver = try Driver(nodes[round % 3], database: "d")
-                        for sql in ["SET SESSION tx_isolation = 'READ-COMMITTED'", "SET NAMES utf8mb4", "SELECT * FROM t"] { try driver.run(sql) }
+                        for sql in [
+                            "SET SESSION tx_isolation = 'READ-COMMITTED'", "SET NAMES utf8mb4", "SELECT * FROM t",
+                        ] { try driver.run(sql) }
                     }
                 }
                 defer { isOver.store(true, ordering: .relaxed) }
@@ -328,12 +409,16 @@ extension ClusterTier {
                     #expect(try driver.run("SELECT ROW_COUNT(), FOUND_ROWS(), @@warning_count") == ["2|7|1"])
                     try driver.run(insert)
                     #expect(try driver.run("CALL counted()") == ["2"])
-                    for sql in [insert, "GET DIAGNOSTICS @rows = ROW_COUNT, @conditions = NUMBER"] { try driver.run(sql) }
+                    for sql in [insert, "GET DIAGNOSTICS @rows = ROW_COUNT, @conditions = NUMBER"] {
+                        try driver.run(sql)
+                    }
                     #expect(try driver.run("SELECT @rows, @conditions") == ["2|1"])
                     try driver.run("ROLLBACK")
                 }
                 let driver = try session(cluster.master, "BEGIN")
-                let tenths = try Dictionary(grouping: (0..<4000).map { _ in try driver.run("SELECT FLOOR(RAND() * 10)") }) { $0 }
+                let tenths = try Dictionary(
+                    grouping: (0..<4000).map { _ in try driver.run("SELECT FLOOR(RAND() * 10)") }
+                ) { $0 }
                 // The bounds are six standard deviations from the mean.
                 #expect(tenths.count == 10 && tenths.values.allSatisfy { (286...514).contains($0.count) })
             }

@@ -81,7 +81,9 @@ extension ClusterTier {
                 try client.ok(under: "victim", "BEGIN")
                 try client.ok("UPDATE d.t SET id = 10 WHERE v = 1")
                 try other.ask("UPDATE d.t SET id = 11 WHERE v = 1")
-                try waitUntil("it waits") { try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0" }
+                try waitUntil("it waits") {
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0"
+                }
                 let lost = try client.run("UPDATE d.t SET id = 21 WHERE v = 2")
                 try #require(lost.error?.code == "1213", "\(lost.explanation)")
                 #expect(try other.reply().error == nil)
@@ -112,7 +114,9 @@ extension ClusterTier {
                 try client.ok("BEGIN")
                 try client.ok("UPDATE d.t SET id = 10 WHERE v = 1")
                 try other.ask("UPDATE d.t SET id = 11 WHERE v = 1")
-                try waitUntil("it waits") { try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0" }
+                try waitUntil("it waits") {
+                    try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0"
+                }
                 try client.refused("1213", "UPDATE d.t SET id = 21 WHERE v = 2")
                 #expect(try other.reply().error == nil)
                 try other.ok("COMMIT")

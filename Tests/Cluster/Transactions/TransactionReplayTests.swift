@@ -7,8 +7,9 @@ extension ClusterTier {
     /// A driver's work continues on a new master without an error, or fails without any effect.
     @Suite struct TransactionReplayTests {
         private static let schema = [
-            "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v DOUBLE, at DATETIME(6) NULL)", "CREATE TABLE k (id INT PRIMARY KEY, v INT)",
-            "INSERT INTO k SELECT seq, 0 FROM seq_1_to_20", "CREATE TABLE plain (id INT) ENGINE=MyISAM",
+            "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v DOUBLE, at DATETIME(6) NULL)",
+            "CREATE TABLE k (id INT PRIMARY KEY, v INT)", "INSERT INTO k SELECT seq, 0 FROM seq_1_to_20",
+            "CREATE TABLE plain (id INT) ENGINE=MyISAM",
         ]
 
         @Test(arguments: ["kill", "database", "switchover"])
@@ -30,7 +31,10 @@ extension ClusterTier {
                 try cluster.changeMaster(by: change)
                 for (driver, rows) in zip(drivers, seen) {
                     let ids = rows.map { $0.prefix { $0 != "|" } }
-                    #expect(try driver.run("SELECT LAST_INSERT_ID(), @@time_zone") == ["\(ids[1])|+03:00"] && driver.isInTransaction)
+                    #expect(
+                        try driver.run("SELECT LAST_INSERT_ID(), @@time_zone") == ["\(ids[1])|+03:00"]
+                            && driver.isInTransaction
+                    )
                     try driver.run("COMMIT")
                     #expect(try driver.run("SELECT * FROM t WHERE id IN (\(ids.joined(separator: ",")))") == rows)
                     #expect(try driver.run("SELECT NOW(6) > MAX(at) FROM t") == ["1"])
@@ -56,7 +60,9 @@ extension ClusterTier {
                 ]
                 let drivers = try reasons.indices.map { try Driver(cluster.slave(1 + $0 % 2), database: "d") }
                 for (index, driver) in drivers.enumerated() {
-                    for sql in ["BEGIN", "UPDATE k SET v = 1 WHERE id = \(index + 1)", reasons[index]] { try driver.run(sql) }
+                    for sql in ["BEGIN", "UPDATE k SET v = 1 WHERE id = \(index + 1)", reasons[index]] {
+                        try driver.run(sql)
+                    }
                 }
                 try Driver(cluster.master).run("UPDATE d.k SET v = 5 WHERE id = 20")
                 try cluster.replaceMaster()
@@ -71,14 +77,18 @@ extension ClusterTier {
             }
         }
 
-        @Test(arguments: ["kill", "database"]) func `a statement that is lost between its rows and its end runs again`(_ change: String) throws {
+        @Test(arguments: ["kill", "database"]) func `a statement that is lost between its rows and its end runs again`(
+            _ change: String
+        ) throws {
             // The server sends the first rows of each statement, and then waits for the last row's lock.
             let columns = "id, REPEAT('x', 8000)"
             let statements = [
-                "REPLACE INTO r0 SELECT seq FROM seq_1_to_20 RETURNING \(columns)", "DELETE FROM r1 ORDER BY id RETURNING \(columns)",
-                "SELECT \(columns) FROM r2 FOR UPDATE",
+                "REPLACE INTO r0 SELECT seq FROM seq_1_to_20 RETURNING \(columns)",
+                "DELETE FROM r1 ORDER BY id RETURNING \(columns)", "SELECT \(columns) FROM r2 FOR UPDATE",
             ]
-            let tables = statements.indices.map { "CREATE TABLE r\($0) (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_20" }
+            let tables = statements.indices.map {
+                "CREATE TABLE r\($0) (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_20"
+            }
             try Cluster.runWithGateway(tables) { cluster, session in
                 let root = try Driver(socket: cluster.master.socket, user: "root")
                 try root.run("BEGIN")
@@ -87,26 +97,45 @@ extension ClusterTier {
                     nonisolated(unsafe) let driver = try session(index == 0 ? "SET autocommit = 0" : "BEGIN")
                     return Background { try driver.run(sql) + driver.run("COMMIT") }
                 }
-                try waitUntil("all wait") { try root.run("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'")[0].hasSuffix("|3") }
+                try waitUntil("all wait") {
+                    try root.run("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'")[0].hasSuffix("|3")
+                }
                 // The node has relayed the rows by the time that it answers a later request.
                 _ = try session("DO 1")
                 try withExtendedLifetime(root) { try cluster.changeMaster(by: change) }
                 let ids = (1...20).map(String.init)
                 #expect(try clients.map { try $0.value().map { String($0.prefix { $0 != "|" }) } } == [ids, ids, ids])
                 let reader = try session("BEGIN")
-                #expect(try statements.indices.flatMap { try reader.run("SELECT COUNT(*) FROM r\($0)") } == ["20", "0", "20"])
+                #expect(
+                    try statements.indices.flatMap { try reader.run("SELECT COUNT(*) FROM r\($0)") } == [
+                        "20", "0", "20",
+                    ]
+                )
                 // These rows exceed what the gateway holds.
                 let large = try reader.run("DELETE FROM r0 ORDER BY id RETURNING id, REPEAT('x', 30000)")
                 #expect(large.elementsEqual(ids.map { "\($0)|" + String(repeating: "x", count: 30000) }))
             }
         }
 
-        @Test func `a lost read gets no promise of a rollback if its view may have written to a non-transactional table`() throws {
-            let function = "CREATE FUNCTION f() RETURNS INT DETERMINISTIC BEGIN INSERT INTO plain VALUES (1); RETURN SLEEP(60); END"
-            try Cluster.runWithGateway(Self.schema + [function, "CREATE VIEW writing AS SELECT f()"]) { cluster, session in
-                let clients = try [(1927, "SELECT * FROM writing"), (1213, "SELECT SLEEP(60) FROM k")].map { (number: UInt32, sql: String) in
+        @Test
+        func `a lost read gets no promise of a rollback if its view may have written to a non-transactional table`()
+            throws
+        {
+            let function =
+                """
+                CREATE FUNCTION f() RETURNS INT DETERMINISTIC BEGIN INSERT INTO plain VALUES (1); RETURN SLEEP(60); END
+                """
+            try Cluster.runWithGateway(Self.schema + [function, "CREATE VIEW writing AS SELECT f()"]) {
+                cluster,
+                session in
+                let clients = try [(1927, "SELECT * FROM writing"), (1213, "SELECT SLEEP(60) FROM k")].map {
+                    (number: UInt32, sql: String) in
                     // The transaction is too large for a replay.
-                    nonisolated(unsafe) let driver = try session("BEGIN", "INSERT INTO t VALUES ()", "DO '\(String(repeating: "x", count: 1 << 20))'")
+                    nonisolated(unsafe) let driver = try session(
+                        "BEGIN",
+                        "INSERT INTO t VALUES ()",
+                        "DO '\(String(repeating: "x", count: 1 << 20))'"
+                    )
                     return Background { try driver.refused(number, sql) }
                 }
                 let sleeping = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
@@ -181,7 +210,9 @@ extension ClusterTier {
                         let stored = try checker.run("SELECT id FROM t WHERE v = \(client)").compactMap { UInt64($0) }
                         #expect(Set(stored).isSuperset(of: work.ids) && Set(work.ids).count == work.ids.count)
                         #expect(stored.count <= work.ids.count + work.unknownCount, "\(work.errors)")
-                        if client <= 6 { #expect(try checker.run("SELECT v FROM k WHERE id = \(client)") == ["\(stored.count)"]) }
+                        if client <= 6 {
+                            #expect(try checker.run("SELECT v FROM k WHERE id = \(client)") == ["\(stored.count)"])
+                        }
                         (inFlightCount, errors) = (inFlightCount + work.inFlightCount, errors + work.errors)
                     }
                 }

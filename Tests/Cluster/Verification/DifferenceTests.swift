@@ -5,11 +5,13 @@ extension ClusterTier {
     /// Differences that the cluster finds without being asked. Root makes them on a database's socket, outside the log.
     @Suite struct DifferenceTests {
         private static let schema = [
-            "CREATE TABLE customer (id INT PRIMARY KEY, points INT, balance INT)", "INSERT INTO customer VALUES (1, 2, 3)",
-            "CREATE TABLE `größe` (id INT PRIMARY KEY)", "CREATE VIEW v AS SELECT id FROM customer",
-            "CREATE TRIGGER g BEFORE INSERT ON customer FOR EACH ROW SET NEW.id = NEW.id", "CREATE PROCEDURE p() SELECT 1",
-            "CREATE EVENT e ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO DO 1", "CREATE USER clerk IDENTIFIED BY 'a'", "CREATE ROLE reader",
-            "CREATE SEQUENCE s", "ALTER DATABASE d COLLATE latin2_general_ci",
+            "CREATE TABLE customer (id INT PRIMARY KEY, points INT, balance INT)",
+            "INSERT INTO customer VALUES (1, 2, 3)", "CREATE TABLE `größe` (id INT PRIMARY KEY)",
+            "CREATE VIEW v AS SELECT id FROM customer",
+            "CREATE TRIGGER g BEFORE INSERT ON customer FOR EACH ROW SET NEW.id = NEW.id",
+            "CREATE PROCEDURE p() SELECT 1", "CREATE EVENT e ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO DO 1",
+            "CREATE USER clerk IDENTIFIED BY 'a'", "CREATE ROLE reader", "CREATE SEQUENCE s",
+            "ALTER DATABASE d COLLATE latin2_general_ci",
         ]
 
         private func waitUntilCompared(_ cluster: Cluster) throws {
@@ -18,17 +20,25 @@ extension ClusterTier {
         }
 
         private func waitUntilWell(_ cluster: Cluster) throws {
-            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+            try waitUntil("all is well", within: 90) {
+                cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true }
+            }
         }
 
         @Test func `each kind of object is reported within ten seconds, until it is equal again`() throws {
             let changes = [
                 ("ALTER TABLE `größe` COMMENT 'x'", "ALTER TABLE `größe` COMMENT ''", "table d.größe"),
                 ("RENAME TABLE v TO w", "RENAME TABLE w TO v", "table d.v, table d.w"),
-                ("CREATE TRIGGER h AFTER DELETE ON customer FOR EACH ROW DO 1", "DROP TRIGGER h", "trigger d.`h` ON `customer`"),
+                (
+                    "CREATE TRIGGER h AFTER DELETE ON customer FOR EACH ROW DO 1", "DROP TRIGGER h",
+                    "trigger d.`h` ON `customer`"
+                ),
                 ("ALTER PROCEDURE p SQL SECURITY INVOKER", "ALTER PROCEDURE p SQL SECURITY DEFINER", "procedure d.p"),
                 ("CREATE EVENT f ON SCHEDULE EVERY 1 YEAR DISABLE DO DO 1", "DROP EVENT f", "event d.f"),
-                ("GRANT SELECT (id) ON d.customer TO reader", "REVOKE SELECT (id) ON d.customer FROM reader", "account reader"),
+                (
+                    "GRANT SELECT (id) ON d.customer TO reader", "REVOKE SELECT (id) ON d.customer FROM reader",
+                    "account reader"
+                ),
                 ("ALTER USER clerk IDENTIFIED BY 'b'", "ALTER USER clerk IDENTIFIED BY 'a'", "account clerk@%"),
                 ("CREATE DATABASE extra", "DROP DATABASE extra", "database extra"),
                 ("ALTER DATABASE d COLLATE latin2_bin", "ALTER DATABASE d COLLATE latin2_general_ci", "database d"),
@@ -39,19 +49,28 @@ extension ClusterTier {
                 try waitUntilWell(cluster)
                 for (change, undo, object) in changes {
                     try cluster.slave(1).root("SET NAMES utf8mb4, sql_log_bin = 0; USE d; \(change)")
-                    try waitUntil("\(object) is reported", within: 10) { cluster.master.health?.contains("node 2 (\(object)); run .rebuild") == true }
+                    try waitUntil("\(object) is reported", within: 10) {
+                        cluster.master.health?.contains("node 2 (\(object)); run .rebuild") == true
+                    }
                     try cluster.slave(1).root("SET NAMES utf8mb4, sql_log_bin = 0; USE d; \(undo)")
                     try waitUntilWell(cluster)
                 }
             }
         }
 
-        @Test func `values that the server logs inexactly for CREATE TABLE SELECT are reported, and their originals are not`() throws {
+        @Test
+        func `values that the server logs inexactly for CREATE TABLE SELECT are reported, and their originals are not`()
+            throws
+        {
             let columns = "e ENUM('👍', 'ok?'), c VARCHAR(5) DEFAULT '👍', s SET('?', 'é') DEFAULT '?'"
             try Cluster.runWithSchema(["CREATE TABLE original (\(columns)) CHARSET utf8mb4"]) { cluster in
                 let client = try cluster.master.connect()
-                for column in ["e", "c", "s"] { try client.ok("CREATE TABLE d.\(column) CHARSET utf8mb4 SELECT \(column) FROM d.original") }
-                try waitUntil("they are reported", within: 10) { cluster.master.health?.contains("node 2 (table d.c, table d.e)") == true }
+                for column in ["e", "c", "s"] {
+                    try client.ok("CREATE TABLE d.\(column) CHARSET utf8mb4 SELECT \(column) FROM d.original")
+                }
+                try waitUntil("they are reported", within: 10) {
+                    cluster.master.health?.contains("node 2 (table d.c, table d.e)") == true
+                }
             }
         }
 
@@ -61,15 +80,22 @@ extension ClusterTier {
                 try waitUntilWell(cluster)
                 try cluster.slave(1).root("SET sql_log_bin = 0; DELETE FROM d.customer")
                 let client = try cluster.master.connect()
-                for sql in ["DELETE FROM d.customer", "CREATE TABLE d.later (id INT PRIMARY KEY)", "INSERT INTO d.later VALUES (1)"] {
+                for sql in [
+                    "DELETE FROM d.customer", "CREATE TABLE d.later (id INT PRIMARY KEY)",
+                    "INSERT INTO d.later VALUES (1)",
+                ] {
                     try client.ok(sql)
                 }
-                try waitUntil("the slave has the later row", within: 90) { (try? cluster.slave(1).root("SELECT id FROM d.later")) == "1" }
+                try waitUntil("the slave has the later row", within: 90) {
+                    (try? cluster.slave(1).root("SELECT id FROM d.later")) == "1"
+                }
             }
         }
 
         @Test func `a slave rebuilds if it fails at a bulk change while a later one waits`() throws {
-            let schema = ["first", "second"].map { "CREATE TABLE \($0) (n INT PRIMARY KEY) SELECT seq AS n FROM seq_1_to_4000" }
+            let schema = ["first", "second"].map {
+                "CREATE TABLE \($0) (n INT PRIMARY KEY) SELECT seq AS n FROM seq_1_to_4000"
+            }
             try Cluster.runWithSchema(schema) { cluster in
                 try cluster.waitForSlaves()
                 try waitUntilWell(cluster)
@@ -77,7 +103,9 @@ extension ClusterTier {
                 let client = try cluster.master.connect()
                 // The approval of the first change covers the second, until the database asks for that one again.
                 for rows in ["first WHERE n <= 2000", "first", "second"] { try client.ok("DELETE FROM d.\(rows)") }
-                try waitUntil("the slave has the later change", within: 90) { (try? cluster.slave(1).root("SELECT COUNT(*) FROM d.second")) == "0" }
+                try waitUntil("the slave has the later change", within: 90) {
+                    (try? cluster.slave(1).root("SELECT COUNT(*) FROM d.second")) == "0"
+                }
             }
         }
 
@@ -99,7 +127,9 @@ extension ClusterTier {
                 try cluster.master.root("SET sql_log_bin = 0; ALTER TABLE d.customer DROP points")
                 try cluster.master.connect().ok("INSERT INTO d.customer VALUES (2, 500)")
                 for slave in cluster.slaves {
-                    try waitUntil("\(slave.name) stops") { slave.logText.contains("table d.customer has 3 columns, but the logged rows have 2") }
+                    try waitUntil("\(slave.name) stops") {
+                        slave.logText.contains("table d.customer has 3 columns, but the logged rows have 2")
+                    }
                     #expect(slave.mariadb("SELECT COUNT(*) FROM d.customer WHERE balance IS NULL").output != "1")
                 }
                 // The slaves still acknowledge.
@@ -111,18 +141,26 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 try cluster.slave(1).root("SET sql_log_bin = 0; ALTER TABLE d.customer ADD bonus INT AFTER id")
                 try cluster.master.connect().ok("INSERT INTO d.customer SELECT seq, seq FROM d.seq_10_to_100000")
-                try waitUntil("it stops") { cluster.slave(1).logText.contains("table d.customer has 3 columns, but the logged rows have 2") }
+                try waitUntil("it stops") {
+                    cluster.slave(1).logText.contains("table d.customer has 3 columns, but the logged rows have 2")
+                }
                 try waitUntil("it is rebuilt again", within: 90) { try cluster.slave(1).status("rebuilds") == "2" }
                 try cluster.requireWellAndSameEverywhere()
             }
         }
 
-        @Test func `statements that fail halfway on the master's socket are reported, and the master takes a base backup`() throws {
+        @Test
+        func `statements that fail halfway on the master's socket are reported, and the master takes a base backup`()
+            throws
+        {
             let child = "CREATE TABLE orders (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES customer (id))"
             try Cluster.runWithSchema(Self.schema + [child]) { cluster in
                 let backups = cluster.root + "/backups"
                 let enable =
-                    "mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \(backups) --key-file \(backups).key"
+                    """
+                    mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \
+                    \(backups) --key-file \(backups).key
+                    """
                 let enabled = Processes.shell(enable)
                 try #require(enabled.code == 0, "\(enabled.output)")
                 #expect(cluster.master.mariadb("GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a'").code != 0)
@@ -130,7 +168,9 @@ extension ClusterTier {
                     cluster.master.health?.contains("node 2 (account report@%), node 3 (account report@%)") == true
                 }
                 try waitUntil("the master is backed up", within: 90) {
-                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains("a base backup is complete")
+                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains(
+                        "a base backup is complete"
+                    )
                         == true
                         && cluster.master.logText.contains("the archive may differ from the master")
                 }
@@ -138,25 +178,39 @@ extension ClusterTier {
                 let socket = cluster.master.socket
                 let holder = try Driver(socket: socket, user: "root", database: "d")
                 for sql in ["BEGIN", "SELECT * FROM orders"] { try holder.run(sql) }
-                let statements = try ["CREATE TRIGGER h AFTER DELETE ON orders FOR EACH ROW DO 1", "ALTER TABLE customer DROP points"].map { sql in
+                let statements = try [
+                    "CREATE TRIGGER h AFTER DELETE ON orders FOR EACH ROW DO 1", "ALTER TABLE customer DROP points",
+                ].map { sql in
                     let running = Background { try Driver(socket: socket, user: "root", database: "d").run(sql) }
-                    let waiting = "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock' AND INFO = '\(sql)'"
+                    let waiting =
+                        """
+                        SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock' AND INFO = \
+                        '\(sql)'
+                        """
                     return (running, try waitFor("it waits") { try holder.run(waiting).first })
                 }
                 for sql in ["KILL QUERY \(statements[1].1)", "DO SLEEP(0.2)", "COMMIT"] { try holder.run(sql) }
                 #expect(throws: DriverError.self) { try statements[1].0.value() }
-                try waitUntil("the table is reported", within: 10) { cluster.master.health?.contains("node 3 (table d.customer, account") == true }
+                try waitUntil("the table is reported", within: 10) {
+                    cluster.master.health?.contains("node 3 (table d.customer, account") == true
+                }
             }
         }
 
         @Test func `a slave that differs is no target of a switchover, and loses an election to an equal one`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 try cluster.slave(1).root("SET sql_log_bin = 0; DROP TRIGGER d.g; DROP USER clerk")
-                try waitUntil("it knows") { cluster.slave(1).health?.contains("trigger d.`g` ON `customer`, account clerk@%") == true }
+                try waitUntil("it knows") {
+                    cluster.slave(1).health?.contains("trigger d.`g` ON `customer`, account clerk@%") == true
+                }
                 let refusal = try cluster.master.connect().run(".switchover 2")
                 #expect(refusal.explanation.contains("it differs from this one; run .rebuild"))
-                let lines = try cluster.slave(2).connect().run(".verify").rows.filter { $0[4] == "differs" }.map { $0[1] }
+                let lines = try cluster.slave(2).connect().run(".verify").rows.filter { $0[4] == "differs" }.map {
+                    $0[1]
+                }
                 #expect(lines == ["account clerk@%", "trigger d.`g` ON `customer`"])
 
                 try waitUntilCompared(cluster)
@@ -164,21 +218,27 @@ extension ClusterTier {
                 try cluster.replaceMaster()
                 #expect(try cluster.waitForLeader() === cluster.slave(2))
                 try cluster.slave(1).connect().ok(".rebuild")
-                try waitUntil("it is rebuilt", within: 60) { cluster.slave(1).logText.contains("the snapshot is in use") }
+                try waitUntil("it is rebuilt", within: 60) {
+                    cluster.slave(1).logText.contains("the snapshot is in use")
+                }
                 try waitUntilWell(cluster)
             }
         }
 
         @Test func `the next master finds a difference that the former one has not seen`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try waitUntil("all vote") {
+                    try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" }
+                }
                 try waitUntilCompared(cluster)
                 try cluster.master.hold()
                 try cluster.master.root("SET sql_log_bin = 0; ALTER TABLE d.customer COMMENT 'on the former master'")
                 try cluster.slave(1).root("SET sql_log_bin = 0; DROP PROCEDURE d.p")
                 cluster.master.kill()
                 let next = try cluster.waitForLeader()
-                try waitUntil("the procedure is reported", within: 10) { next.health?.contains("procedure d.p") == true }
+                try waitUntil("the procedure is reported", within: 10) {
+                    next.health?.contains("procedure d.p") == true
+                }
                 try cluster.master.launch()
                 try waitUntil("the table is reported", within: 60) { next.health?.contains("table d.customer") == true }
             }
@@ -187,8 +247,14 @@ extension ClusterTier {
         @Test func `DDL that gives each node other rows is followed by a comparison of that table`() throws {
             let schema = [
                 "CREATE TABLE t (id INT PRIMARY KEY)", "INSERT INTO t VALUES (1)",
-                "CREATE PROCEDURE add_column(c TEXT) BEGIN SET @q = CONCAT('ALTER TABLE t ADD ', c); PREPARE q FROM @q; EXECUTE q; END",
-                "CREATE TABLE h (id INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME LIMIT 10 PARTITIONS 5",
+                """
+                CREATE PROCEDURE add_column(c TEXT) BEGIN SET @q = CONCAT('ALTER TABLE t ADD ', c); PREPARE q FROM @q; \
+                EXECUTE q; END
+                """,
+                """
+                CREATE TABLE h (id INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME LIMIT 10 \
+                PARTITIONS 5
+                """,
                 "INSERT INTO h SELECT seq, 0 FROM seq_1_to_100",
             ]
             try Cluster.runWithSchema(schema) { cluster in
@@ -196,7 +262,8 @@ extension ClusterTier {
                 try client.run("CALL add_column('token CHAR(36) DEFAULT (UUID())')")
                 try waitUntil("t is reported") { cluster.master.health?.contains("node 2 (d.t), node 3 (d.t)") == true }
 
-                // The master counts uncommitted rows when it chooses a partition of history, and the slaves never see those.
+                // The master counts uncommitted rows when it chooses a partition of history, and the slaves never see
+                // those.
                 let other = try Driver(cluster.master, database: "d")
                 try other.run("BEGIN")
                 for id in 1...10 { try other.run("UPDATE h SET v = 1 WHERE id = \(id)") }
@@ -209,21 +276,31 @@ extension ClusterTier {
 
         @Test func `objects that keep changing, hidden columns and a lagging slave cause no report`() throws {
             let schema = [
-                "CREATE TABLE hidden (id INT, t TEXT, u UUID, z TEXT COMPRESSED, g POINT, b BIT(3), v INT AS (id) VIRTUAL, UNIQUE (t)) WITH SYSTEM VERSIONING",
-                "CREATE TABLE heap (id INT PRIMARY KEY) ENGINE=MEMORY", "CREATE SEQUENCE s", "CREATE TABLE parent (id INT PRIMARY KEY)",
-                "CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id))", "CREATE VIEW v AS SELECT * FROM parent",
+                """
+                CREATE TABLE hidden (id INT, t TEXT, u UUID, z TEXT COMPRESSED, g POINT, b BIT(3), v INT AS (id) \
+                VIRTUAL, UNIQUE (t)) WITH SYSTEM VERSIONING
+                """,
+                "CREATE TABLE heap (id INT PRIMARY KEY) ENGINE=MEMORY", "CREATE SEQUENCE s",
+                "CREATE TABLE parent (id INT PRIMARY KEY)",
+                "CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id))",
+                "CREATE VIEW v AS SELECT * FROM parent",
             ]
             let round = [
-                "CREATE TABLE x (id INT PRIMARY KEY)", "INSERT INTO x VALUES (NEXTVAL(s))", "ALTER TABLE x ADD n INT", "UPDATE x SET n = 1",
-                "CREATE TRIGGER g BEFORE INSERT ON x FOR EACH ROW DO 1", "CREATE PROCEDURE p() DO 1", "CREATE USER u", "GRANT SELECT ON d.x TO u",
-                "CREATE EVENT e ON SCHEDULE AT NOW() + INTERVAL 1 DAY DO DO 1", "RENAME TABLE parent TO moved", "ALTER TABLE child COMMENT 'a'",
-                "RENAME TABLE moved TO parent", "INSERT INTO hidden (id, t) VALUES (1, UUID())", "REPLACE INTO heap VALUES (1)", "DROP EVENT e",
+                "CREATE TABLE x (id INT PRIMARY KEY)", "INSERT INTO x VALUES (NEXTVAL(s))", "ALTER TABLE x ADD n INT",
+                "UPDATE x SET n = 1", "CREATE TRIGGER g BEFORE INSERT ON x FOR EACH ROW DO 1",
+                "CREATE PROCEDURE p() DO 1", "CREATE USER u", "GRANT SELECT ON d.x TO u",
+                "CREATE EVENT e ON SCHEDULE AT NOW() + INTERVAL 1 DAY DO DO 1", "RENAME TABLE parent TO moved",
+                "ALTER TABLE child COMMENT 'a'", "RENAME TABLE moved TO parent",
+                "INSERT INTO hidden (id, t) VALUES (1, UUID())", "REPLACE INTO heap VALUES (1)", "DROP EVENT e",
                 "DROP USER u", "DROP PROCEDURE p", "DROP TABLE x",
             ]
-            try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic", "databaseTimeoutMs": 60000}"#]) { cluster in
+            try Cluster.runWithSchema(schema, ["failover": #"{"mode": "automatic", "databaseTimeoutMs": 60000}"#]) {
+                cluster in
                 let client = try Driver(cluster.master, database: "d")
                 // A replica garbles this comment.
-                for sql in ["SET NAMES latin1", "CREATE PROCEDURE noted() COMMENT 'größe' DO 1", "SET NAMES utf8mb4"] { try client.run(sql) }
+                for sql in ["SET NAMES latin1", "CREATE PROCEDURE noted() COMMENT 'größe' DO 1", "SET NAMES utf8mb4"] {
+                    try client.run(sql)
+                }
                 let lock = try Driver(socket: cluster.slave(2).socket, user: "root")
                 let end = ContinuousClock.now + .seconds(8)
                 for number in 1... {
@@ -235,7 +312,9 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 try waitUntilCompared(cluster)
                 try waitUntilWell(cluster)
-                for node in cluster.nodes { #expect(!node.logText.contains("a difference was found") && !node.logText.contains("another shape")) }
+                for node in cluster.nodes {
+                    #expect(!node.logText.contains("a difference was found") && !node.logText.contains("another shape"))
+                }
             }
         }
     }

@@ -16,13 +16,21 @@ extension ClusterTier {
         }
 
         private static let tables = [
-            "CREATE DATABASE d", "USE d", "CREATE TABLE d.t (a INT, b VARCHAR(20) CHARACTER SET utf8mb4, f FLOAT, g DOUBLE, PRIMARY KEY (a, b))",
+            "CREATE DATABASE d", "USE d",
+            "CREATE TABLE d.t (a INT, b VARCHAR(20) CHARACTER SET utf8mb4, f FLOAT, g DOUBLE, PRIMARY KEY (a, b))",
             "INSERT INTO d.t SELECT seq DIV 3, CONCAT('ä', seq), seq / 7, RAND() FROM seq_1_to_6000",
-            "CREATE TABLE d.kinds (id VARBINARY(8) PRIMARY KEY, e ENUM('x','y'), s SET('p','q'), bits BIT(9), j JSON, l LONGBLOB, t TIMESTAMP(3) NULL, v INT AS (LENGTH(id)))",
-            "INSERT INTO d.kinds (id, e, s, bits, j, l, t) SELECT UNHEX(LEFT(MD5(seq), 16)), 1 + seq % 2, seq % 4, seq % 512, '{}', REPEAT('z', seq), NOW(3) FROM seq_1_to_300",
+            """
+            CREATE TABLE d.kinds (id VARBINARY(8) PRIMARY KEY, e ENUM('x','y'), s SET('p','q'), bits BIT(9), j JSON, l \
+            LONGBLOB, t TIMESTAMP(3) NULL, v INT AS (LENGTH(id)))
+            """,
+            """
+            INSERT INTO d.kinds (id, e, s, bits, j, l, t) SELECT UNHEX(LEFT(MD5(seq), 16)), 1 + seq % 2, seq % 4, seq \
+            % 512, '{}', REPEAT('z', seq), NOW(3) FROM seq_1_to_300
+            """,
             "CREATE TABLE d.keyless (a INT, b TEXT)", "INSERT INTO d.keyless SELECT seq DIV 2, NULL FROM seq_1_to_100",
-            "CREATE TABLE d.plain (a INT PRIMARY KEY) ENGINE=MyISAM", "CREATE VIEW d.v AS SELECT * FROM d.t", "CREATE SEQUENCE d.s",
-            #"CREATE TABLE d.`ab'c"d\e.ä f` (`x``y'z\` INT PRIMARY KEY)"#, #"INSERT INTO d.`ab'c"d\e.ä f` VALUES (1), (2)"#,
+            "CREATE TABLE d.plain (a INT PRIMARY KEY) ENGINE=MyISAM", "CREATE VIEW d.v AS SELECT * FROM d.t",
+            "CREATE SEQUENCE d.s", #"CREATE TABLE d.`ab'c"d\e.ä f` (`x``y'z\` INT PRIMARY KEY)"#,
+            #"INSERT INTO d.`ab'c"d\e.ä f` VALUES (1), (2)"#,
         ]
 
         /// Behind replication's back.
@@ -31,7 +39,10 @@ extension ClusterTier {
         /// `database.table@node state detail`, of what is not the same.
         private func differences(_ reply: Reply) -> [String] {
             reply.rows.filter { $0[4] != "same" && $0[4] != "skipped" }.map { row in
-                "\([row[0], row[1]].compactMap { $0 }.joined(separator: "."))@\(row[2] ?? "") \(row[4] ?? ""): \(row[5] ?? "")"
+                """
+                \([row[0], row[1]].compactMap { $0 }.joined(separator: "."))@\(row[2] ?? "") \(row[4] ?? ""): \
+                \(row[5] ?? "")
+                """
             }
         }
 
@@ -47,7 +58,10 @@ extension ClusterTier {
                 let load = try Load(on: cluster.master)
                 for node in cluster.nodes {
                     let reply = try node.connect(timeout: 240).ok(".verify")
-                    #expect(differences(reply).filter { !$0.contains("its definition keeps changing") } == [], "\(node.name)")
+                    #expect(
+                        differences(reply).filter { !$0.contains("its definition keeps changing") } == [],
+                        "\(node.name)"
+                    )
                     let same = reply.rows.filter { $0[0] == "d" && $0[4] == "same" }
                     #expect(same.count == 12, "\(reply.rows)")
                     #expect(reply.rows.filter { $0[4] == "skipped" }.count == 4)
@@ -68,7 +82,10 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a table is read in several snapshots, each at one position, and a difference is found all the same`() throws {
+        @Test
+        func `a table is read in several snapshots, each at one position, and a difference is found all the same`()
+            throws
+        {
             try run(["verify": #"{"snapshotMs": 100}"#]) { cluster, client in
                 try client.ok("USE d")
                 try client.ok("CREATE TABLE d.large (a INT PRIMARY KEY, b VARCHAR(200))")
@@ -80,7 +97,9 @@ extension ClusterTier {
                 #expect(found == ["d.large@\(try id(cluster.slave(1))) differs: 1 row missing: (47000) (by a)"])
                 #expect(try differences(cluster.slave(2).connect(timeout: 240).ok(".verify w.rows")) == [])
                 try load.finish(on: cluster)
-                let snapshots = cluster.slave(2).logText.split(separator: "\n").count { $0.contains("held for a snapshot") }
+                let snapshots = cluster.slave(2).logText.split(separator: "\n").count {
+                    $0.contains("held for a snapshot")
+                }
                 #expect(snapshots > 4, "\(snapshots) snapshots")
             }
         }
@@ -89,18 +108,33 @@ extension ClusterTier {
             try run { cluster, client in
                 let (one, two) = (try id(cluster.slave(1)), try id(cluster.slave(2)))
                 try change(cluster.slave(1), "UPDATE d.t SET f = 1e9 WHERE b = 'ä3000'; DELETE FROM d.t WHERE a = 7")
-                try change(cluster.slave(1), "INSERT INTO d.t VALUES (-1, 'x', NULL, NULL); DELETE FROM d.keyless LIMIT 1")
-                try change(cluster.slave(2), "UPDATE d.kinds SET bits = 511 WHERE id = UNHEX(LEFT(MD5(9), 16)); CREATE TABLE d.extra (a INT)")
+                try change(
+                    cluster.slave(1),
+                    "INSERT INTO d.t VALUES (-1, 'x', NULL, NULL); DELETE FROM d.keyless LIMIT 1"
+                )
+                try change(
+                    cluster.slave(2),
+                    "UPDATE d.kinds SET bits = 511 WHERE id = UNHEX(LEFT(MD5(9), 16)); CREATE TABLE d.extra (a INT)"
+                )
                 try change(cluster.slave(2), "ALTER TABLE d.plain ADD COLUMN more INT; DROP VIEW d.v")
-                let key = try #require(try client.value("SELECT HEX(id) FROM d.kinds WHERE id = UNHEX(LEFT(MD5(9), 16))"))
+                let key = try #require(
+                    try client.value("SELECT HEX(id) FROM d.kinds WHERE id = UNHEX(LEFT(MD5(9), 16))")
+                )
                 let found = differences(try cluster.slave(2).connect(timeout: 120).ok(".verify"))
                 #expect(
                     Set(found) == [
-                        "d.t@\(one) differs: 1 row changed: (1000, 'ä3000'); 3 rows missing: (7, 'ä21'), (7, 'ä22'), (7, 'ä23'); 1 row extra: (-1, 'x') (by a, b)",
+                        """
+                        d.t@\(one) differs: 1 row changed: (1000, 'ä3000'); 3 rows missing: (7, 'ä21'), (7, 'ä22'), \
+                        (7, 'ä23'); 1 row extra: (-1, 'x') (by a, b)
+                        """,
                         "d.keyless@\(one) differs: 99 rows here, 100 on the master; no usable key to identify them",
-                        "d.kinds@\(two) differs: 1 row changed: (0x\(key)) (by id)", "d.extra@\(two) differs: it is here, and not on the master",
-                        "d.plain@\(two) differs: column more int is extra here", "d.v@\(two) differs: it is missing here",
-                    ], "\(found)")
+                        "d.kinds@\(two) differs: 1 row changed: (0x\(key)) (by id)",
+                        "d.extra@\(two) differs: it is here, and not on the master",
+                        "d.plain@\(two) differs: column more int is extra here",
+                        "d.v@\(two) differs: it is missing here",
+                    ],
+                    "\(found)"
+                )
                 let ended = verify(cluster.master, "d.t")
                 #expect(ended.code == 1 && ended.output.contains("1 same, 1 differs"), "\(ended.output)")
                 #expect(verify(cluster.master, "d.s").code == 0)
@@ -109,7 +143,10 @@ extension ClusterTier {
             }
         }
 
-        @Test func `health tells of a difference on every node, also after a restart, until a later verification finds none`() throws {
+        @Test
+        func `health tells of a difference on every node, also after a restart, until a later verification finds none`()
+            throws
+        {
             try run { cluster, client in
                 let slave = cluster.slave(1)
                 let number = try id(slave)
@@ -117,7 +154,10 @@ extension ClusterTier {
                 try client.ok(".verify d")
                 for node in cluster.nodes {
                     let health = try node.status("health")
-                    #expect(health.hasPrefix("Not all nodes hold the same") && health.contains("node \(number) (d.t)"), "\(health)")
+                    #expect(
+                        health.hasPrefix("Not all nodes hold the same") && health.contains("node \(number) (d.t)"),
+                        "\(health)"
+                    )
                     #expect(!health.contains("All is well"))
                 }
                 try slave.stop()
@@ -128,11 +168,14 @@ extension ClusterTier {
                 for node in cluster.nodes { #expect(try node.status("health").contains("(d.t)")) }
                 try slave.connect().ok(".rebuild")
                 try waitUntil("it is rebuilt", within: 60) {
-                    (try? slave.status("snapshot"))?.hasPrefix("none") ?? false && slave.mariadb(Self.rows).output == "6000"
+                    (try? slave.status("snapshot"))?.hasPrefix("none") ?? false
+                        && slave.mariadb(Self.rows).output == "6000"
                 }
                 try slave.waitUntilServing()
                 try cluster.slave(2).connect(timeout: 60).ok(".verify")
-                for node in cluster.nodes { try waitUntil("all is well") { try node.status("health").hasPrefix("All is well") } }
+                for node in cluster.nodes {
+                    try waitUntil("all is well") { try node.status("health").hasPrefix("All is well") }
+                }
             }
         }
 
@@ -140,15 +183,18 @@ extension ClusterTier {
 
         /// A type of a key, and its values for the numbers from 1 on.
         private static let keys = [
-            ("DECIMAL(40,10)", "12345678901234567890123456 + seq / 7"), ("BIGINT UNSIGNED", "18446744073709551615 - seq"),
-            ("INT", "600 - CAST(seq AS SIGNED)"),
-            ("DATETIME(6)", "'2020-01-01' + INTERVAL seq * 7919 MICROSECOND"), ("TIMESTAMP(3)", "'2026-10-25 00:30:00' + INTERVAL seq * 11 SECOND"),
+            ("DECIMAL(40,10)", "12345678901234567890123456 + seq / 7"),
+            ("BIGINT UNSIGNED", "18446744073709551615 - seq"), ("INT", "600 - CAST(seq AS SIGNED)"),
+            ("DATETIME(6)", "'2020-01-01' + INTERVAL seq * 7919 MICROSECOND"),
+            ("TIMESTAMP(3)", "'2026-10-25 00:30:00' + INTERVAL seq * 11 SECOND"),
             ("DATE", "'2020-01-01' + INTERVAL seq DAY"), ("TIME(2)", "SEC_TO_TIME(CAST(seq AS SIGNED) * 7 - 3000)"),
             ("UUID", "UUID()"),
             ("INET6", "INET6_NTOA(UNHEX(MD5(seq)))"),
             ("CHAR(12) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci", "CONCAT(IF(seq % 2, 'Ä', 'b'), ' ', seq)"),
-            ("VARBINARY(16)", "UNHEX(MD5(seq))"), ("VARCHAR(20) CHARACTER SET latin1 COLLATE latin1_bin", #"CONCAT('é\\', seq)"#),
-            ("VARCHAR(20) CHARACTER SET ucs2", "CONCAT('ж''', seq)"), ("DOUBLE", "seq / 3"), ("ENUM('a','b')", "1 + seq % 2"),
+            ("VARBINARY(16)", "UNHEX(MD5(seq))"),
+            ("VARCHAR(20) CHARACTER SET latin1 COLLATE latin1_bin", #"CONCAT('é\\', seq)"#),
+            ("VARCHAR(20) CHARACTER SET ucs2", "CONCAT('ж''', seq)"), ("DOUBLE", "seq / 3"),
+            ("ENUM('a','b')", "1 + seq % 2"),
         ]
 
         @Test func `whatever the key's type, a table is cut by it and the row that differs is found`() throws {
@@ -162,7 +208,9 @@ extension ClusterTier {
                 }
                 try cluster.waitForSlaves()
                 #expect(try differences(client.ok(".verify")) == [])
-                for number in Self.keys.indices { try change(cluster.slave(1), "DELETE FROM d.k\(number) WHERE n = 777") }
+                for number in Self.keys.indices {
+                    try change(cluster.slave(1), "DELETE FROM d.k\(number) WHERE n = 777")
+                }
                 let rows = try client.ok(".verify").rows.filter { $0[0] == "d" && $0[1] != nil }
                 #expect(rows.count == Self.keys.count)
                 for row in rows {
@@ -172,8 +220,10 @@ extension ClusterTier {
                     #expect(row[3] == "2500" && row[4] == "differs", "\(type): \(row)")
                     #expect(
                         isKeyed
-                            ? words.hasPrefix("1 row missing: (") && words.hasSuffix(", 777) (by k, n)") : words.hasPrefix("2499 rows here, 2500"),
-                        "\(type): \(row)")
+                            ? words.hasPrefix("1 row missing: (") && words.hasSuffix(", 777) (by k, n)")
+                            : words.hasPrefix("2499 rows here, 2500"),
+                        "\(type): \(row)"
+                    )
                 }
             }
         }

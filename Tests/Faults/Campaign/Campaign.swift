@@ -27,10 +27,17 @@ final class Campaign {
         let failsOver = command.noFailover ? false : try Cluster.failsOver(ddbnode, in: work)
         summary.seed = command.seed ?? UInt64.random(in: 1...999_999)
         let cluster = try Cluster(
-            in: work, ddbnode: ddbnode, electionTimeoutMs: failsOver ? command.electionTimeoutMs : nil, wantsNamespaces: !command.loopback)
+            in: work,
+            ddbnode: ddbnode,
+            electionTimeoutMs: failsOver ? command.electionTimeoutMs : nil,
+            wantsNamespaces: !command.loopback
+        )
         self.cluster = cluster
         load = Load(on: cluster.nodes, gateways: cluster.gateways.processes)
-        var options = NemesisPlan.Options(seed: summary.seed, rounds: command.short ? min(command.rounds, NemesisPlan.shortRounds) : command.rounds)
+        var options = NemesisPlan.Options(
+            seed: summary.seed,
+            rounds: command.short ? min(command.rounds, NemesisPlan.shortRounds) : command.rounds
+        )
         options.isShort = command.short
         options.electionTimeoutMs = command.electionTimeoutMs
         options.failsOver = failsOver
@@ -46,7 +53,9 @@ final class Campaign {
         guard !plan.faults.isEmpty else { throw Failure("none of these faults can be made here") }
         try cluster.start()
         var generated: GeneratedLoad?
-        if let generatorDirectory { generated = try GeneratedLoad(tests: generatorDirectory, seed: summary.seed, cluster: cluster) }
+        if let generatorDirectory {
+            generated = try GeneratedLoad(tests: generatorDirectory, seed: summary.seed, cluster: cluster)
+        }
         load.start()
         defer { writeHistory() }
         let isWhole = try runRounds()
@@ -76,7 +85,9 @@ final class Campaign {
         for (number, fault) in plan.faults.enumerated() {
             let round = try nemesis.run(fault)
             summary.rounds.append(fault)
-            if let ms = round.toFirstWriteMs, let loss = fault.masterLoss { summary.toFirstWriteMs[loss, default: []].append(ms) }
+            if let ms = round.toFirstWriteMs, let loss = fault.masterLoss {
+                summary.toFirstWriteMs[loss, default: []].append(ms)
+            }
             if let violation = round.violation { load.history.withLock { $0.broke(violation) } }
             let (counts, broken) = load.history.withLock { ($0.counts, $0.violations.count) }
             let explanation = Outcome.allCases.map { "\(counts[$0] ?? 0) \($0.rawValue)" }.joined(separator: ", ")
@@ -90,14 +101,18 @@ final class Campaign {
     private func cutOff() throws(Failure) {
         guard cluster.network.whyWhole == nil, cluster.electionTimeoutMs != nil else { return }
         if let trouble = try wait(milliseconds: 60_000, until: { cluster.trouble }) {
-            return load.history.withLock { $0.broke(Violation(.notRecovered, nil, "not whole 60 s after the load ended: \(trouble)")) }
+            return load.history.withLock {
+                $0.broke(Violation(.notRecovered, nil, "not whole 60 s after the load ended: \(trouble)"))
+            }
         }
         if let violation = try CutOff(cluster: cluster).run() { load.history.withLock { $0.broke(violation) } }
     }
 
     private func checkTheEnd() throws(Failure) {
         if let trouble = try wait(milliseconds: 60_000, until: { cluster.trouble }) {
-            return load.history.withLock { $0.broke(Violation(.notRecovered, nil, "not whole 60 s after the load ended: \(trouble)")) }
+            return load.history.withLock {
+                $0.broke(Violation(.notRecovered, nil, "not whole 60 s after the load ended: \(trouble)"))
+            }
         }
         let history = load.history.withLock { $0 }
         let check = FinalCheck(history, accounts: Tables.accounts, initialBalance: Tables.initialBalance)
@@ -106,7 +121,10 @@ final class Campaign {
             for node in cluster.nodes {
                 let held = try cluster.contents(of: node)
                 contents.append(held)
-                violations += check.violations(outcomes: try cluster.outcomes(of: history.withIDs(max: Self.outcomesMax), toldBy: node), toldBy: held)
+                violations += check.violations(
+                    outcomes: try cluster.outcomes(of: history.withIDs(max: Self.outcomesMax), toldBy: node),
+                    toldBy: held
+                )
             }
         } catch {
             throw Failure("a node can't be read at the end: \(error.explanation)")
@@ -116,7 +134,9 @@ final class Campaign {
         if let explanation = try wait(milliseconds: 60_000, until: { cluster.unwell }) {
             violations.append(Violation(.wrongHealth, nil, "60 s after the load ended \(explanation)"))
         }
-        if violations.isEmpty { violations = try Restores(cluster: cluster).violations(history, check, final: contents[0]) }
+        if violations.isEmpty {
+            violations = try Restores(cluster: cluster).violations(history, check, final: contents[0])
+        }
         load.history.withLock { history in for violation in violations { history.broke(violation) } }
     }
 
@@ -124,15 +144,21 @@ final class Campaign {
 
     private func tellPlan() {
         say(
-            "seed \(summary.seed), \(plan.faults.count) rounds; nodes \(cluster.electionTimeoutMs.map { "fail over after \($0) ms" } ?? "don't fail over")"
+            """
+            seed \(summary.seed), \(plan.faults.count) rounds; nodes \
+            \(cluster.electionTimeoutMs.map { "fail over after \($0) ms" } ?? "don't fail over")
+            """
         )
         for lack in whyNot { say("no \(lack.kinds.map(\.rawValue).joined(separator: ", ")): \(lack.why)") }
     }
 
     private func tellSummary() {
         // Many reads may tell of what one write is the matter with.
-        let worstFirst = summary.violations.filter { $0.kind != .stale } + summary.violations.filter { $0.kind == .stale }
-        for violation in worstFirst.prefix(Self.violationsToldMax) { say("BROKEN \(violation.kind.rawValue): \(violation.explanation)") }
+        let worstFirst =
+            summary.violations.filter { $0.kind != .stale } + summary.violations.filter { $0.kind == .stale }
+        for violation in worstFirst.prefix(Self.violationsToldMax) {
+            say("BROKEN \(violation.kind.rawValue): \(violation.explanation)")
+        }
         let untold = summary.violations.count - Self.violationsToldMax
         if untold > 0 { say("and \(untold) more") }
         for line in summary.lines { say(line) }
@@ -142,7 +168,8 @@ final class Campaign {
     private func writeHistory() {
         let history = load.history.withLock { $0 }
         let broken = history.violations.map { "BROKEN \($0.kind.rawValue): \($0.explanation)" }
-        let lines = ["seed \(summary.seed); 0 ms is \(Clock.startWords)"] + story + broken + history.writes.map(\.explanation)
+        let lines =
+            ["seed \(summary.seed); 0 ms is \(Clock.startWords)"] + story + broken + history.writes.map(\.explanation)
         try? Files.write(lines.joined(separator: "\n") + "\n", to: work + "/history.txt")
     }
 }

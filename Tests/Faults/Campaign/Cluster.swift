@@ -44,7 +44,13 @@ final class Cluster {
         do throws(Failure) {
             nodes = try (1...3).map { number throws(Failure) in
                 let command = network.command(of: number) + (number == 2 ? clock?.command ?? [] : [])
-                return try NodeProcess(number, at: network.address(of: number), in: work, ddbnode: ddbnode, through: command)
+                return try NodeProcess(
+                    number,
+                    at: network.address(of: number),
+                    in: work,
+                    ddbnode: ddbnode,
+                    through: command
+                )
             }
             gateways = try Gateways(after: 3, network, in: work, ddbnode: ddbnode)
         } catch {
@@ -68,8 +74,8 @@ final class Cluster {
 
     var whyNot: [Lack] {
         let lacks: [([Fault.Kind], String?)] = [
-            ([.partition, .partitionOut, .partitionIn, .cutLinks, .partitionGateway], network.whyWhole), ([.slowLink], network.whyFast),
-            ([.fullDisk], whyNoSmallDisk),
+            ([.partition, .partitionOut, .partitionIn, .cutLinks, .partitionGateway], network.whyWhole),
+            ([.slowLink], network.whyFast), ([.fullDisk], whyNoSmallDisk),
             ([.clockJump], whyNoClock),
         ]
         return lacks.compactMap { kinds, why in why.map { Lack(kinds: kinds, why: $0) } }
@@ -80,8 +86,9 @@ final class Cluster {
         switch kind {
         case .fullDisk: nodes[2]
         case .clockJump: nodes[1]
-        case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition, .partitionOut, .partitionIn, .cutLinks,
-            .slowLink, .damage, .restartAll, .bulkChange, .blockedDDL, .slowSlaves, .founding, .killGateway, .pauseGateway, .partitionGateway:
+        case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition,
+            .partitionOut, .partitionIn, .cutLinks, .slowLink, .damage, .restartAll, .bulkChange, .blockedDDL,
+            .slowSlaves, .founding, .killGateway, .pauseGateway, .partitionGateway:
             nil
         }
     }
@@ -102,12 +109,15 @@ final class Cluster {
     static func settings(electionTimeoutMs: Int?) -> [String: String] {
         var settings = [
             "cluster": #"{"name": "campaign", "secret": "the nodes of a campaign"}"#, "pool": #"{"idleMs": 5000}"#,
-            "database": #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "innodb_lock_wait_timeout": "5"}}"#,
+            "database":
+                #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "innodb_lock_wait_timeout": "5"}}"#,
             "replication":
                 #"{"ackTimeoutMs": 3000, "heartbeatMs": 300, "peerTimeoutMs": 3000, "journalSegmentBytes": 8388608, "binlogBytesMax": 268435456, "#
                 + #""binlogKeepMs": 10000}"#,
         ]
-        settings["failover"] = electionTimeoutMs.map { #"{"electionTimeoutMs": \#($0), "databaseTimeoutMs": \#(databaseTimeoutMs)}"# }
+        settings["failover"] = electionTimeoutMs.map {
+            #"{"electionTimeoutMs": \#($0), "databaseTimeoutMs": \#(databaseTimeoutMs)}"#
+        }
         return settings
     }
 
@@ -118,7 +128,9 @@ final class Cluster {
         try nodes.launchCluster(settings)
         try makeTables()
         try gateways.start(joining: nodes[0])
-        let problem = try wait(milliseconds: 90_000) { nodes[0].statusField("backup.first_restorable") ?? "-" == "-" ? "no base backup" : nil }
+        let problem = try wait(milliseconds: 90_000) {
+            nodes[0].statusField("backup.first_restorable") ?? "-" == "-" ? "no base backup" : nil
+        }
         if let problem { throw Failure("the cluster did not start: \(problem)") }
         firstHistory = nodes[0].statusField("backup.history")
     }
@@ -129,7 +141,9 @@ final class Cluster {
         } catch {
             throw Failure("the tables could not be made: \(error.explanation)")
         }
-        if let trouble = try wait(milliseconds: 30_000, until: { trouble }) { throw Failure("the cluster did not start: \(trouble)") }
+        if let trouble = try wait(milliseconds: 30_000, until: { trouble }) {
+            throw Failure("the cluster did not start: \(trouble)")
+        }
     }
 
     /// Ends all processes and takes away what they stood on; the folder stays.
@@ -154,7 +168,8 @@ final class Cluster {
         return masters.max { $0.1 < $1.1 }?.0
     }
 
-    /// What keeps it from being whole: every node runs, names the same master, and has applied all that this one had just now. Nil: nothing.
+    /// What keeps it from being whole: every node runs, names the same master, and has applied all that this one had
+    /// just now. Nil: nothing.
     var trouble: String? {
         if let end = nodes.lazy.compactMap(\.end).first { return end }
         guard let master else { return "no node is master" }
@@ -162,10 +177,15 @@ final class Cluster {
             guard let standing = node.standing else { return "node \(node.number) does not answer" }
             guard standing.master == "\(master.address)", standing.isMaster == (node === master) else {
                 return
-                    "node \(node.number) says it is \(standing.isMaster ? "master" : "no master") and the master is at \(standing.master), not \(master.address)"
+                    """
+                    node \(node.number) says it is \(standing.isMaster ? "master" : "no master") and the master is at \
+                    \(standing.master), not \(master.address)
+                    """
             }
         }
-        guard let position = master.ask("SELECT @@gtid_binlog_pos")?.rows.first?.first ?? nil else { return "the master answers no query" }
+        guard let position = master.ask("SELECT @@gtid_binlog_pos")?.rows.first?.first ?? nil else {
+            return "the master answers no query"
+        }
         for node in nodes where node.ask(".wait \(position) 1000", secondsMax: 4) == nil {
             return "node \(node.number) has not applied \(position)"
         }
@@ -188,7 +208,8 @@ final class Cluster {
             uniqueKeysWithValues: try writes.map { write throws(NoReply) in
                 let reply = try client.run(".outcome \(Load.id(of: write.value))")
                 return (write.value, reply.error.map { "\($0.code) \($0.message)" } ?? reply.fields["outcome"] ?? "-")
-            })
+            }
+        )
     }
 
     /// What a node holds.
@@ -201,7 +222,11 @@ final class Cluster {
     /// What `ddbnode verify` has against the nodes; nil: nothing.
     func verify() throws(Failure) -> Violation? {
         let log = work + "/verify.log"
-        let code = try Processes.run([ddbnode, "verify", "\(nodes[1].address)", "campaign", "--tls"], log: log, within: 120_000)
+        let code = try Processes.run(
+            [ddbnode, "verify", "\(nodes[1].address)", "campaign", "--tls"],
+            log: log,
+            within: 120_000
+        )
         guard code != 0 else { return nil }
         return Violation(.notVerified, nil, "ddbnode verify ended with \(code):\n\(Files.text(log) ?? "")")
     }

@@ -16,8 +16,15 @@ struct Gateways {
         processes = try (1...Self.count).map { index throws(Failure) in
             let host: Int = nodeCount + index
             let process: NodeProcess = try NodeProcess(
-                name: "gateway\(index)", number: host, at: network.address(of: host), in: work, binary: ddbnode, role: "gateway", master: nil,
-                settings: [:])
+                name: "gateway\(index)",
+                number: host,
+                at: network.address(of: host),
+                in: work,
+                binary: ddbnode,
+                role: "gateway",
+                master: nil,
+                settings: [:]
+            )
             process.through = network.command(of: host)
             return process
         }

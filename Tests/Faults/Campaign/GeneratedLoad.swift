@@ -2,7 +2,8 @@ import CampaignCore
 import ClusterHarness
 import Glibc
 
-/// The process that runs generated schemas and workloads (`Tests/Generated/load.py`) alongside the campaign's own clients.
+/// The process that runs generated schemas and workloads (`Tests/Generated/load.py`) alongside the campaign's own
+/// clients.
 struct GeneratedLoad {
     private let pid: Int32
     private let log: String
@@ -13,7 +14,9 @@ struct GeneratedLoad {
         let command = ["/usr/bin/env", "python3", "-B", "-m", "Generated.load", "\(seed)"] + cluster.nodes.map(\.home)
         self.log = log
         pid = try Processes.start(command, in: tests, log: log)
-        let problem = try wait(milliseconds: 60_000) { Files.text(log)?.hasPrefix("ready\n") == true ? nil : Files.text(log) ?? "" }
+        let problem = try wait(milliseconds: 60_000) {
+            Files.text(log)?.hasPrefix("ready\n") == true ? nil : Files.text(log) ?? ""
+        }
         if let problem { throw Failure("the generated load did not start: \(problem)") }
     }
 
@@ -26,7 +29,9 @@ struct GeneratedLoad {
             return code == nil ? "it still runs" : nil
         }
         let report = (Files.text(log) ?? "").split(separator: "\n").dropFirst().joined(separator: "\n")
-        guard code == 0 else { return Violation(.disagreement, nil, code == nil ? "the generated load did not end" : report) }
+        guard code == 0 else {
+            return Violation(.disagreement, nil, code == nil ? "the generated load did not end" : report)
+        }
         say(report)
         return nil
     }

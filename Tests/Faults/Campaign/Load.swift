@@ -70,29 +70,53 @@ final class Load: Sendable {
     func idleEndpoint(sinceMs: Int) -> String? {
         (1...nodes.count).first { number in driverWriteMs.withLock { $0[number] ?? -1 } < sinceMs }.map { number in
             let name: String = number > nodeCount ? "gateway \(number - nodeCount)" : "node \(number)"
-            return "\(name) has acknowledged no driver's write (last connection error: \(lastErrors.withLock { $0[number] ?? "none" }))"
+            return
+                """
+                \(name) has acknowledged no driver's write (last connection error: \
+                \(lastErrors.withLock { $0[number] ?? "none" }))
+                """
         }
     }
 
     func start() {
         for gateway in nodeCount + 1...nodes.count {
-            begin(Worker(home: gateway, everyMs: 20, isDriver: true) { visit throws(NoReply) in try self.insert(visit, hasID: false) })
-            begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.transfer(visit) })
-            begin(Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.read(visit, .session) })
+            begin(
+                Worker(home: gateway, everyMs: 20, isDriver: true) { visit throws(NoReply) in
+                    try self.insert(visit, hasID: false)
+                }
+            )
+            begin(
+                Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in try self.transfer(visit) }
+            )
+            begin(
+                Worker(home: gateway, everyMs: 60, isDriver: true) { visit throws(NoReply) in
+                    try self.read(visit, .session)
+                }
+            )
         }
         for node in 1..<nodeCount + 1 {
             for isDriver in [false, true] {
                 for hasID in [false, true] {
-                    begin(Worker(home: node, everyMs: 20, isDriver: isDriver) { visit throws(NoReply) in try self.insert(visit, hasID: hasID) })
+                    begin(
+                        Worker(home: node, everyMs: 20, isDriver: isDriver) { visit throws(NoReply) in
+                            try self.insert(visit, hasID: hasID)
+                        }
+                    )
                 }
-                begin(Worker(home: node, everyMs: 60, isDriver: isDriver) { visit throws(NoReply) in try self.transfer(visit) })
+                begin(
+                    Worker(home: node, everyMs: 60, isDriver: isDriver) { visit throws(NoReply) in
+                        try self.transfer(visit)
+                    }
+                )
             }
             begin(Worker(home: node, everyMs: 100) { visit throws(NoReply) in try self.watchRole(visit) })
             for promise in History.Promise.allCases {
                 begin(
-                    Worker(home: node, everyMs: 60, opening: ".consistency \(promise.rawValue)") { visit throws(NoReply) in
+                    Worker(home: node, everyMs: 60, opening: ".consistency \(promise.rawValue)") {
+                        visit throws(NoReply) in
                         try self.read(visit, promise)
-                    })
+                    }
+                )
             }
         }
     }
@@ -110,7 +134,9 @@ final class Load: Sendable {
             var node = worker.home
             while !self.isOver.load(ordering: .relaxed) {
                 var isWell: Bool = false
-                do throws(NoReply) { isWell = try self.stay(worker, at: node) } catch { self.lastErrors.withLock { $0[node] = error.explanation } }
+                do throws(NoReply) { isWell = try self.stay(worker, at: node) } catch {
+                    self.lastErrors.withLock { $0[node] = error.explanation }
+                }
                 node = isWell || worker.home > self.nodeCount ? worker.home : node % self.nodeCount + 1
                 pause(milliseconds: Self.pauseAfterErrorMs / 2)
             }
@@ -121,7 +147,9 @@ final class Load: Sendable {
     private func stay(_ worker: Worker, at node: Int) throws(NoReply) -> Bool {
         let place = nodes[node - 1]
         let client: any Requester =
-            if let address = place.address, !worker.isDriver { try Client(address) } else { try DriverClient(socket: place.driverSocket, login) }
+            if let address = place.address, !worker.isDriver { try Client(address) } else {
+                try DriverClient(socket: place.driverSocket, login)
+            }
         let visit = Visit(client, node: node)
         if let opening = worker.opening { try visit.client.ok(opening) }
         var failures = 0
@@ -154,9 +182,13 @@ final class Load: Sendable {
         let transfer = Transfer(from: accounts[0], to: accounts[1], Int.random(in: -50...50))
         let value = history.withLock { $0.began(.transfer(transfer), node: visit.node, nowMs: Clock.nowMs) }
         let steps = [
-            "BEGIN", "UPDATE campaign.accounts SET balance = balance - \(transfer.amount) WHERE id = \(transfer.source)",
+            "BEGIN",
+            "UPDATE campaign.accounts SET balance = balance - \(transfer.amount) WHERE id = \(transfer.source)",
             "UPDATE campaign.accounts SET balance = balance + \(transfer.amount) WHERE id = \(transfer.target)",
-            "INSERT INTO campaign.ledger (v, source, target, amount) VALUES (\(value), \(transfer.source), \(transfer.target), \(transfer.amount))",
+            """
+            INSERT INTO campaign.ledger (v, source, target, amount) VALUES (\(value), \(transfer.source), \
+            \(transfer.target), \(transfer.amount))
+            """,
         ]
         return try transact(steps, value, visit)
     }
@@ -173,7 +205,9 @@ final class Load: Sendable {
             return try transact(steps, value, visit)
         } catch {
             // Written down already, unless nobody could be asked.
-            history.withLock { if $0[value]?.endedMs == nil { $0.ended(value, .refused, error.explanation, nowMs: Clock.nowMs) } }
+            history.withLock {
+                if $0[value]?.endedMs == nil { $0.ended(value, .refused, error.explanation, nowMs: Clock.nowMs) }
+            }
             return false
         }
     }
@@ -227,7 +261,9 @@ final class Load: Sendable {
     }
 
     private func read(_ visit: Visit, _ promise: History.Promise) throws(NoReply) -> Bool {
-        guard visit.turns % 4 == 0 else { return try ask(history.withLock { $0.question(nowMs: Clock.nowMs) }, promise, visit) }
+        guard visit.turns % 4 == 0 else {
+            return try ask(history.withLock { $0.question(nowMs: Clock.nowMs) }, promise, visit)
+        }
         let reply = try visit.client.run("SELECT SUM(balance) FROM campaign.accounts")
         guard let sum = (reply.rows.first?.first ?? nil).flatMap({ Int($0) }) else { return false }
         let wanted = Tables.accounts * Tables.initialBalance

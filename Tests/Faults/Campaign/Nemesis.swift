@@ -71,7 +71,8 @@ struct Nemesis {
 
     private var firstWriteMs: Int? { load.history.withLock { $0.firstAcknowledgedMs } }
 
-    /// Finds the node, and has it take or give up the master's office where it is the only one that can have the fault. Nil when all is as it must be.
+    /// Finds the node, and has it take or give up the master's office where it is the only one that can have the fault.
+    /// Nil when all is as it must be.
     private func victim(of fault: Fault, _ found: inout (node: NodeProcess, master: NodeProcess)?) -> String? {
         guard let master = cluster.master else { return "no node is master" }
         guard let only = cluster.onlyNode(for: fault.kind) else {
@@ -93,17 +94,27 @@ struct Nemesis {
 
     private func waitForFailover(_ fault: Fault, _ node: NodeProcess, _ struckMs: Int) throws(Failure) -> Violation? {
         let limitMs = fault.failoverMsMax(databaseTimeoutMs: Cluster.databaseTimeoutMs)
-        let trouble = try wait(milliseconds: limitMs - (Clock.nowMs - struckMs)) { firstWriteMs == nil ? "no write" : nil }
+        let trouble = try wait(milliseconds: limitMs - (Clock.nowMs - struckMs)) {
+            firstWriteMs == nil ? "no write" : nil
+        }
         guard trouble != nil else { return nil }
-        return Violation(.notRecovered, nil, "\(fault): no other node took a write within \(limitMs) ms while node \(node.number) was away")
+        return Violation(
+            .notRecovered,
+            nil,
+            "\(fault): no other node took a write within \(limitMs) ms while node \(node.number) was away"
+        )
     }
 
     /// Asked while the fault lasts: whoever leads must have noticed by now.
     private func falseHealth(_ fault: Fault, _ node: NodeProcess, _ struckMs: Int) -> Violation? {
-        guard let noticedMs = fault.noticedWithinMs, Clock.nowMs - struckMs > noticedMs, let master = cluster.master, master !== node,
-            let health = master.health, health.contains(Cluster.wellWords)
+        guard let noticedMs = fault.noticedWithinMs, Clock.nowMs - struckMs > noticedMs, let master = cluster.master,
+            master !== node, let health = master.health, health.contains(Cluster.wellWords)
         else { return nil }
-        return Violation(.wrongHealth, nil, "\(fault): after \(Clock.nowMs - struckMs) ms node \(master.number), the master, says: \(health)")
+        return Violation(
+            .wrongHealth,
+            nil,
+            "\(fault): after \(Clock.nowMs - struckMs) ms node \(master.number), the master, says: \(health)"
+        )
     }
 
     /// A write that began when all was healed is acknowledged, and all nodes follow.
@@ -111,7 +122,9 @@ struct Nemesis {
         // A database that found its disk full looks again after a minute only.
         let limitMs = fault.kind == .fullDisk ? 120_000 : 60_000
         let trouble = try wait(milliseconds: limitMs) {
-            guard load.history.withLock({ $0.lastAcknowledgedBeganMs >= healedMs }) else { return "no write is acknowledged" }
+            guard load.history.withLock({ $0.lastAcknowledgedBeganMs >= healedMs }) else {
+                return "no write is acknowledged"
+            }
             if let idle = load.idleEndpoint(sinceMs: healedMs) { return idle }
             return cluster.trouble
         }
@@ -126,7 +139,10 @@ struct Nemesis {
             guard let outcomes = try? cluster.outcomes(of: writes, toldBy: node) else { continue }
             for write in writes where outcomes[write.value] != "committed" {
                 return Violation(
-                    .wrongOutcome, write.value, "node \(node.number) says outcome=\(outcomes[write.value] ?? "-") of \(write.explanation)")
+                    .wrongOutcome,
+                    write.value,
+                    "node \(node.number) says outcome=\(outcomes[write.value] ?? "-") of \(write.explanation)"
+                )
             }
         }
         return nil

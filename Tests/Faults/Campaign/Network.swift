@@ -2,10 +2,12 @@ import ClusterHarness
 import ClusterModel
 import Glibc
 
-/// What the nodes talk over: a network namespace for each and a bridge between them, or loopback where that can't be made.
+/// What the nodes talk over: a network namespace for each and a bridge between them, or loopback where that can't be
+/// made.
 ///
-/// A direction is cut by telling the sending side a wrong hardware address for the receiver: the packets leave and nobody takes them, as with
-/// a broken switch. No address becomes unreachable, so nothing but silence tells of it. The program's own clients reach every node all the while.
+/// A direction is cut by telling the sending side a wrong hardware address for the receiver: the packets leave and
+/// nobody takes them, as with a broken switch. No address becomes unreachable, so nothing but silence tells of it. The
+/// program's own clients reach every node all the while.
 final class Network {
     private enum Form {
         case namespaces
@@ -20,13 +22,15 @@ final class Network {
     /// Why nodes can't be cut off from each other; nil: they can.
     let whyWhole: String?
 
-    /// - Parameter nodes: the number of hosts. The cuts of one host from the others leave out the last, which is a gateway that reaches all.
+    /// - Parameter nodes: the number of hosts. The cuts of one host from the others leave out the last, which is a
+    ///   gateway that reaches all.
     init(nodes: Int, wantsNamespaces: Bool, log: String) throws(Failure) {
         self.nodes = 1...nodes
         self.log = log
         let why = wantsNamespaces ? Self.make(nodes, log) : "--loopback was given"
         whyWhole = why
-        form = why == nil ? .namespaces : .loopback(ports: try (1...nodes).map { _ throws(Failure) in try Ports.free() })
+        form =
+            why == nil ? .namespaces : .loopback(ports: try (1...nodes).map { _ throws(Failure) in try Ports.free() })
     }
 
     func address(of node: Int) -> NodeAddress {
@@ -47,10 +51,14 @@ final class Network {
     // MARK: Cutting
 
     /// From now on nothing that `node` sends reaches the others.
-    func cutOut(_ node: Int) throws(Failure) { for other in nodes.dropLast() where other != node { try cut(from: node, to: other) } }
+    func cutOut(_ node: Int) throws(Failure) {
+        for other in nodes.dropLast() where other != node { try cut(from: node, to: other) }
+    }
 
     /// From now on nothing that the others send reaches `node`.
-    func cutIn(_ node: Int) throws(Failure) { for other in nodes.dropLast() where other != node { try cut(from: other, to: node) } }
+    func cutIn(_ node: Int) throws(Failure) {
+        for other in nodes.dropLast() where other != node { try cut(from: other, to: node) }
+    }
 
     func cut(from node: Int, to other: Int) throws(Failure) { try direct(from: node, to: other, "02:dd:b0:00:00:ff") }
 
@@ -63,7 +71,8 @@ final class Network {
     }
 
     private func direct(from node: Int, to other: Int, _ hardware: String) throws(Failure) {
-        let arguments = "-n \(Self.namespace(node)) neigh replace \(Self.host(other)) lladdr \(hardware) nud permanent dev eth0"
+        let arguments =
+            "-n \(Self.namespace(node)) neigh replace \(Self.host(other)) lladdr \(hardware) nud permanent dev eth0"
         guard Self.ip(arguments, log) else { throw Failure("ip \(arguments) failed; what it said is in \(log)") }
     }
 
@@ -73,8 +82,12 @@ final class Network {
     func resetLinks(between node: Int, and other: Int) throws(Failure) -> Int {
         let output = log + ".ss"
         unlink(output)
-        let command = ["ip", "netns", "exec", Self.namespace(node), "ss", "-K", "-H", "-t", "-n", "dst", Self.host(other)]
-        guard try Processes.run(command, log: output) == 0 else { throw Failure("ss -K failed; what it said is in \(output)") }
+        let command = [
+            "ip", "netns", "exec", Self.namespace(node), "ss", "-K", "-H", "-t", "-n", "dst", Self.host(other),
+        ]
+        guard try Processes.run(command, log: output) == 0 else {
+            throw Failure("ss -K failed; what it said is in \(output)")
+        }
         return (Files.text(output) ?? "").split(separator: "\n").count
     }
 
@@ -83,10 +96,17 @@ final class Network {
         let device = "-n \(Self.namespace(node))"
         try tc("\(device) qdisc replace dev eth0 root handle 1: htb")
         for other in others {
-            try tc("\(device) class add dev eth0 parent 1: classid 1:\(other) htb rate \(bytesPerSecond * 8)bit burst 64k")
+            try tc(
+                "\(device) class add dev eth0 parent 1: classid 1:\(other) htb rate \(bytesPerSecond * 8)bit burst 64k"
+            )
             // A queue as long as a quarter of a second, as a router has it.
             try tc("\(device) qdisc add dev eth0 parent 1:\(other) bfifo limit \(max(bytesPerSecond / 4, 200_000))")
-            try tc("\(device) filter add dev eth0 parent 1: protocol ip u32 match ip dst \(Self.host(other))/32 flowid 1:\(other)")
+            try tc(
+                """
+                \(device) filter add dev eth0 parent 1: protocol ip u32 match ip dst \(Self.host(other))/32 flowid \
+                1:\(other)
+                """
+            )
         }
     }
 
@@ -127,13 +147,16 @@ final class Network {
     private static func make(_ nodes: Int, _ log: String) -> String? {
         guard geteuid() == 0 else { return "only root may make network namespaces" }
         removeAbandoned(log)
-        var commands = ["link add \(bridge) type bridge", "addr add \(net).254/24 dev \(bridge)", "link set \(bridge) up"]
+        var commands = [
+            "link add \(bridge) type bridge", "addr add \(net).254/24 dev \(bridge)", "link set \(bridge) up",
+        ]
         for node in 1...nodes {
             let (space, end) = (namespace(node), "\(bridge)-\(node)")
             commands += [
-                "netns add \(space)", "link add \(end) type veth peer name eth0 address \(hardware(node)) netns \(space)",
-                "link set \(end) master \(bridge) up", "-n \(space) addr add \(host(node))/24 dev eth0", "-n \(space) link set lo up",
-                "-n \(space) link set eth0 up",
+                "netns add \(space)",
+                "link add \(end) type veth peer name eth0 address \(hardware(node)) netns \(space)",
+                "link set \(end) master \(bridge) up", "-n \(space) addr add \(host(node))/24 dev eth0",
+                "-n \(space) link set lo up", "-n \(space) link set eth0 up",
             ]
         }
         guard let failed = commands.first(where: { !ip($0, log) }) else { return nil }

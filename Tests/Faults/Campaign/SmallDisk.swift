@@ -17,7 +17,15 @@ final class SmallDisk {
         self.path = path
         guard geteuid() == 0 else { throw Failure("only root may mount a file system") }
         Self.removeAbandoned()
-        guard mount("\(Self.prefix)\(getpid())", path, "tmpfs", UInt(MS_NOSUID | MS_NODEV), "size=\(Self.bytes),mode=0700") == 0 else {
+        guard
+            mount(
+                "\(Self.prefix)\(getpid())",
+                path,
+                "tmpfs",
+                UInt(MS_NOSUID | MS_NODEV),
+                "size=\(Self.bytes),mode=0700"
+            ) == 0
+        else {
             throw .ofCall("mount at \(path)")
         }
     }
@@ -26,7 +34,9 @@ final class SmallDisk {
     private static func removeAbandoned() {
         for line in (Files.text("/proc/mounts") ?? "").split(separator: "\n") {
             let fields = line.split(separator: " ")
-            guard fields.count > 1, fields[0].hasPrefix(prefix), let pid = pid_t(fields[0].dropFirst(prefix.count)), kill(pid, 0) != 0 else {
+            guard fields.count > 1, fields[0].hasPrefix(prefix), let pid = pid_t(fields[0].dropFirst(prefix.count)),
+                kill(pid, 0) != 0
+            else {
                 continue
             }
             umount(String(fields[1]))

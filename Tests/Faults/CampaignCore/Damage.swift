@@ -47,7 +47,8 @@ package struct Damage: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// What is left of the file; nil: nothing, not even its name. What follows the last byte that is not 0 was never written.
+    /// What is left of the file; nil: nothing, not even its name. What follows the last byte that is not 0 was never
+    /// written.
     package func happen(to bytes: [UInt8]) -> [UInt8]? {
         guard manner != .gone, let last = bytes.lastIndex(where: { $0 != 0 }) else { return nil }
         let place = last * depth / 1000

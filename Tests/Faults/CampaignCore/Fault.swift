@@ -74,15 +74,18 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
 
     /// As the command line names it.
     package var name: String { "\(kind.rawValue)/\(target.rawValue)" }
-    package var description: String { "\(name)\(details) for \(holdMs) ms\(lastsUntilFailover ? " and until failover" : "")" }
+    package var description: String {
+        "\(name)\(details) for \(holdMs) ms\(lastsUntilFailover ? " and until failover" : "")"
+    }
 
     private var details: String {
         switch kind {
         case .damage: " (\(Damage(variant)))"
         case .slowLink: " (\(SlowLink(variant)))"
         case .clockJump: jumpsForward ? " (forward)" : " (back)"
-        case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition, .partitionOut, .partitionIn, .cutLinks,
-            .fullDisk, .restartAll, .founding, .bulkChange, .blockedDDL, .slowSlaves, .killGateway, .pauseGateway, .partitionGateway:
+        case .killNode, .killDatabase, .killBoth, .killMajority, .pause, .hangDatabase, .freeze, .partition,
+            .partitionOut, .partitionIn, .cutLinks, .fullDisk, .restartAll, .founding, .bulkChange, .blockedDDL,
+            .slowSlaves, .killGateway, .pauseGateway, .partitionGateway:
             ""
         }
     }
@@ -111,7 +114,9 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case .pause, .freeze, .partition, .partitionOut, .partitionIn: .silence
         case .hangDatabase, .fullDisk: .unfitness
         case .bulkChange, .blockedDDL, .slowSlaves: .backlog
-        case .killMajority, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding, .killGateway, .pauseGateway, .partitionGateway: nil
+        case .killMajority, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding, .killGateway,
+            .pauseGateway, .partitionGateway:
+            nil
         }
     }
 
@@ -119,14 +124,20 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
     var canOutlastFailover: Bool {
         guard target == .master else { return false }
         return switch kind {
-        case .killNode, .killBoth, .pause, .freeze, .partition, .hangDatabase, .fullDisk, .bulkChange, .blockedDDL, .slowSlaves: true
-        case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .damage, .clockJump, .restartAll, .founding: false
+        case .killNode, .killBoth, .pause, .freeze, .partition, .hangDatabase, .fullDisk, .bulkChange, .blockedDDL,
+            .slowSlaves:
+            true
+        case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .damage, .clockJump,
+            .restartAll, .founding:
+            false
         case .killGateway, .pauseGateway, .partitionGateway: false
         }
     }
 
     /// How long it may be until another master took a write.
-    package func failoverMsMax(databaseTimeoutMs: Int) -> Int { masterLoss == .unfitness ? databaseTimeoutMs + 13_000 : 30_000 }
+    package func failoverMsMax(databaseTimeoutMs: Int) -> Int {
+        masterLoss == .unfitness ? databaseTimeoutMs + 13_000 : 30_000
+    }
 
     /// After so long the master must not say that all is well; nil: it may, all the while.
     package var noticedWithinMs: Int? {
@@ -135,7 +146,9 @@ package struct Fault: Equatable, Hashable, Sendable, CustomStringConvertible {
         case .pause, .freeze, .partition, .fullDisk: 8_000
         // A master that hung is started again as a slave, and is well.
         case .hangDatabase: target == .slave ? 8_000 : nil
-        case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .clockJump, .restartAll, .founding: nil
+        case .killDatabase, .killMajority, .partitionOut, .partitionIn, .cutLinks, .slowLink, .clockJump, .restartAll,
+            .founding:
+            nil
         case .killGateway, .pauseGateway, .partitionGateway: nil
         }
     }

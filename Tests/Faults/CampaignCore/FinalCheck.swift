@@ -32,21 +32,29 @@ package struct FinalCheck {
         nodes.flatMap { writesMissing($0) + rowsUnasked($0) + sightsGone($0) + sumsWrong($0) } + disagreements(nodes)
     }
 
-    /// What `.outcome` on a node told of some writes, against what all nodes hold: it must be `committed` for those that are there, else `none`.
+    /// What `.outcome` on a node told of some writes, against what all nodes hold: it must be `committed` for those
+    /// that are there, else `none`.
     package func violations(outcomes: [Int: String], toldBy node: NodeContents) -> [Violation] {
         outcomes.sorted { $0.key < $1.key }.compactMap { value, outcome in
-            guard let write = history[value], outcome != (count(write, on: node) > 0 ? "committed" : "none") else { return nil }
+            guard let write = history[value], outcome != (count(write, on: node) > 0 ? "committed" : "none") else {
+                return nil
+            }
             return Violation(.wrongOutcome, value, "node \(node.node) says outcome=\(outcome) of \(write.explanation)")
         }
     }
 
-    /// Checks a restore that ends with the transaction of `last` against the history, and against what a node holds at the end.
+    /// Checks a restore that ends with the transaction of `last` against the history, and against what a node holds at
+    /// the end.
     package func violations(restored: NodeContents, through last: Write, final: NodeContents) -> [Violation] {
         let wrong = history.writes.compactMap { write -> Violation? in
             let (found, kept) = (count(write, on: restored), count(write, on: final))
             let allowed = write.isOrdered(upTo: last).map { $0 ? [kept] : [0] } ?? [0, kept]
             guard !allowed.contains(found) else { return nil }
-            return Violation(.wrongRestore, write.value, "the restore through \(last.gtid ?? "-") holds \(found) times \(write.explanation)")
+            return Violation(
+                .wrongRestore,
+                write.value,
+                "the restore through \(last.gtid ?? "-") holds \(found) times \(write.explanation)"
+            )
         }
         return wrong + rowsUnasked(restored) + sumsWrong(restored)
     }
@@ -58,9 +66,15 @@ package struct FinalCheck {
     private func writesMissing(_ node: NodeContents) -> [Violation] {
         history.writes.compactMap { write in
             let count = count(write, on: node)
-            if write.outcome == .acknowledged, count == 0 { return Violation(.lost, write.value, "node \(node.node) lacks \(write.explanation)") }
-            if write.outcome == .refused, count > 0 { return Violation(.unasked, write.value, "node \(node.node) holds \(write.explanation)") }
-            return count > 1 ? Violation(.duplicate, write.value, "node \(node.node) holds \(count) times \(write.explanation)") : nil
+            if write.outcome == .acknowledged, count == 0 {
+                return Violation(.lost, write.value, "node \(node.node) lacks \(write.explanation)")
+            }
+            if write.outcome == .refused, count > 0 {
+                return Violation(.unasked, write.value, "node \(node.node) holds \(write.explanation)")
+            }
+            return count > 1
+                ? Violation(.duplicate, write.value, "node \(node.node) holds \(count) times \(write.explanation)")
+                : nil
         }
     }
 
@@ -70,14 +84,20 @@ package struct FinalCheck {
             guard case .transfer(let transfer) = history[value]?.what else { return true }
             return rows.contains { $0 != transfer }
         }
-        return (registers + ledger.keys).sorted().map { Violation(.unasked, $0, "node \(node.node) holds \($0) as nobody wrote it") }
+        return (registers + ledger.keys).sorted().map {
+            Violation(.unasked, $0, "node \(node.node) holds \($0) as nobody wrote it")
+        }
     }
 
     private func sightsGone(_ node: NodeContents) -> [Violation] {
         history.seen.filter { node.registers[$0.key] == nil }.sorted { $0.key < $1.key }.map { value, sight in
             Violation(
-                .vanished, value,
-                "node \(sight.node) showed it at \(sight.atMs) ms, and node \(node.node) lacks it: \(history[value]?.explanation ?? "nobody's write")"
+                .vanished,
+                value,
+                """
+                node \(sight.node) showed it at \(sight.atMs) ms, and node \(node.node) lacks it: \
+                \(history[value]?.explanation ?? "nobody's write")
+                """
             )
         }
     }
@@ -89,10 +109,20 @@ package struct FinalCheck {
             wanted[transfer.target, default: 0] += transfer.amount
         }
         let (sum, total) = (node.balances.values.reduce(0, +), accounts * initialBalance)
-        var found = sum == total ? [] : [Violation(.wrongSum, nil, "node \(node.node): all accounts hold \(sum), not \(total)")]
-        for account in Set(wanted.keys).union(node.balances.keys).sorted() where wanted[account] != node.balances[account] {
-            let (held, due) = (node.balances[account].map { "\($0)" } ?? "nothing", wanted[account].map { "\($0)" } ?? "nothing")
-            found.append(Violation(.wrongSum, nil, "node \(node.node): account \(account) holds \(held); the transfers on that node come to \(due)"))
+        var found =
+            sum == total ? [] : [Violation(.wrongSum, nil, "node \(node.node): all accounts hold \(sum), not \(total)")]
+        for account in Set(wanted.keys).union(node.balances.keys).sorted()
+        where wanted[account] != node.balances[account] {
+            let (held, due) = (
+                node.balances[account].map { "\($0)" } ?? "nothing", wanted[account].map { "\($0)" } ?? "nothing"
+            )
+            found.append(
+                Violation(
+                    .wrongSum,
+                    nil,
+                    "node \(node.node): account \(account) holds \(held); the transfers on that node come to \(due)"
+                )
+            )
         }
         return found
     }
@@ -103,7 +133,11 @@ package struct FinalCheck {
             guard write.outcome == .unknown else { return nil }
             let holding = nodes.filter { count(write, on: $0) > 0 }.map { "\($0.node)" }
             guard !holding.isEmpty, holding.count < nodes.count else { return nil }
-            return Violation(.disagreement, write.value, "only node \(holding.joined(separator: " and ")) holds \(write.explanation)")
+            return Violation(
+                .disagreement,
+                write.value,
+                "only node \(holding.joined(separator: " and ")) holds \(write.explanation)"
+            )
         }
     }
 }

@@ -100,21 +100,35 @@ package struct History: Sendable {
     // MARK: Reads
 
     package func question(nowMs: Int) -> Question {
-        Question(values: recentInserts, acknowledged: Set(recentInserts.filter { writes[$0 - 1].outcome == .acknowledged }), askedMs: nowMs)
+        Question(
+            values: recentInserts,
+            acknowledged: Set(recentInserts.filter { writes[$0 - 1].outcome == .acknowledged }),
+            askedMs: nowMs
+        )
     }
 
     /// The session's own acknowledged write, asked for by itself.
-    package func question(for value: Int, nowMs: Int) -> Question { Question(values: [value], acknowledged: [value], askedMs: nowMs) }
+    package func question(for value: Int, nowMs: Int) -> Question {
+        Question(values: [value], acknowledged: [value], askedMs: nowMs)
+    }
 
     /// The session was told that its own write is done.
     package func wrote(_ value: Int, _ session: inout Session) { session.known.insert(value) }
 
     /// A read came back with those of the question's values that are there.
-    package mutating func answered(_ question: Question, _ found: Set<Int>, _ promise: Promise, _ session: inout Session, nowMs: Int) {
+    package mutating func answered(
+        _ question: Question,
+        _ found: Set<Int>,
+        _ promise: Promise,
+        _ session: inout Session,
+        nowMs: Int
+    ) {
         reads += 1
         for value in found {
             if self[value].map(\.isTransfer) ?? true {
-                violations.append(Violation(.unasked, value, "node \(session.node) shows the insert \(value), which nobody tried"))
+                violations.append(
+                    Violation(.unasked, value, "node \(session.node) shows the insert \(value), which nobody tried")
+                )
             }
             if seen[value] == nil { seen[value] = Sight(node: session.node, atMs: nowMs) }
         }
@@ -128,8 +142,14 @@ package struct History: Sendable {
             let explanation = self[value]?.explanation ?? "\(value)"
             violations.append(
                 Violation(
-                    .stale, value,
-                    "a \(promise) read on node \(session.node), asked at \(question.askedMs) ms, answered at \(nowMs) ms, missed \(explanation)"))
+                    .stale,
+                    value,
+                    """
+                    a \(promise) read on node \(session.node), asked at \(question.askedMs) ms, answered at \(nowMs) \
+                    ms, missed \(explanation)
+                    """
+                )
+            )
         }
         // What is older is not asked for any more.
         session.known = session.known.union(found).filter { $0 >= recentInserts.first ?? 0 }
@@ -139,7 +159,9 @@ package struct History: Sendable {
     package mutating func addedUp(_ sum: Int, wanted: Int, node: Int, nowMs: Int) {
         reads += 1
         guard sum != wanted else { return }
-        violations.append(Violation(.wrongSum, nil, "node \(node) at \(nowMs) ms: all accounts hold \(sum), not \(wanted)"))
+        violations.append(
+            Violation(.wrongSum, nil, "node \(node) at \(nowMs) ms: all accounts hold \(sum), not \(wanted)")
+        )
     }
 
     /// A node said that it is master. An epoch has one at most, and keeps it.
@@ -147,7 +169,13 @@ package struct History: Sendable {
         guard let other = masters[epoch] else { return masters[epoch] = node }
         guard other != node, !disputed.contains(epoch) else { return }
         disputed.insert(epoch)
-        violations.append(Violation(.twoMasters, nil, "epoch \(epoch): node \(node) says it is master at \(nowMs) ms, and node \(other) did before"))
+        violations.append(
+            Violation(
+                .twoMasters,
+                nil,
+                "epoch \(epoch): node \(node) says it is master at \(nowMs) ms, and node \(other) did before"
+            )
+        )
     }
 
     package mutating func broke(_ violation: Violation) { violations.append(violation) }

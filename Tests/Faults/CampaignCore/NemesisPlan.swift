@@ -46,12 +46,14 @@ package struct NemesisPlan: Sendable {
         Card(.clockJump, .master), Card(.clockJump, .slave),
         Card(.bulkChange, .master), Card(.bulkChange, .slave), Card(.blockedDDL, .master), Card(.slowSlaves, .master),
         Card(.founding, .beside), Card(.restartAll, .all),
-        Card(.killGateway, .gateway), Card(.pauseGateway, .gateway), Card(.partitionGateway, .gateway), Card(.partitionGateway, .gateway),
+        Card(.killGateway, .gateway), Card(.pauseGateway, .gateway), Card(.partitionGateway, .gateway),
+        Card(.partitionGateway, .gateway),
     ]
 
     private static let shortDeck: [Card] = [
-        Card(.killNode, .master), Card(.killDatabase, .slave), Card(.killBoth, .slave), Card(.pause, .master), Card(.hangDatabase, .master),
-        Card(.partition, .master), Card(.damage, .slave), Card(.clockJump, .slave), Card(.restartAll, .all), Card(.partitionGateway, .gateway),
+        Card(.killNode, .master), Card(.killDatabase, .slave), Card(.killBoth, .slave), Card(.pause, .master),
+        Card(.hangDatabase, .master), Card(.partition, .master), Card(.damage, .slave), Card(.clockJump, .slave),
+        Card(.restartAll, .all), Card(.partitionGateway, .gateway),
     ]
 
     package static var deckSize: Int { deck.count }
@@ -66,7 +68,8 @@ package struct NemesisPlan: Sendable {
         var random = SplitMix64(seed: options.seed)
         let cards = (options.isShort ? Self.shortDeck : Self.deck).filter { card in
             !options.impossible.contains(card.kind)
-                && (options.only.isEmpty || options.only.contains(card.name) || options.only.contains(card.kind.rawValue))
+                && (options.only.isEmpty || options.only.contains(card.name)
+                    || options.only.contains(card.kind.rawValue))
         }
         var faults: [Fault] = []
         while faults.count < options.rounds, !cards.isEmpty {
@@ -83,7 +86,14 @@ package struct NemesisPlan: Sendable {
         let lasts = Bool.random(using: &random)
         let quietMs = Int.random(in: 300...(options.isShort ? 600 : 2000), using: &random)
         let fault = { (lasts: Bool) in
-            Fault(kind: card.kind, target: card.target, variant: variant, holdMs: holdMs, lastsUntilFailover: lasts, quietMs: quietMs)
+            Fault(
+                kind: card.kind,
+                target: card.target,
+                variant: variant,
+                holdMs: holdMs,
+                lastsUntilFailover: lasts,
+                quietMs: quietMs
+            )
         }
         let mayLast = options.failsOver && fault(false).canOutlastFailover
         // A master that is of no use is to hand over each time.
@@ -93,7 +103,8 @@ package struct NemesisPlan: Sendable {
     /// How many milliseconds it may last.
     private static func holds(_ kind: Fault.Kind, _ options: Options) -> ClosedRange<Int> {
         switch kind {
-        case .killNode, .killBoth, .killMajority, .damage, .bulkChange, .blockedDDL, .slowSlaves: 100...(options.isShort ? 2000 : 6000)
+        case .killNode, .killBoth, .killMajority, .damage, .bulkChange, .blockedDDL, .slowSlaves:
+            100...(options.isShort ? 2000 : 6000)
         case .killDatabase: 0...0
         // Longer than the timeout by far enough that its random part is over, too.
         case .pause, .partition, .partitionOut, .partitionIn:

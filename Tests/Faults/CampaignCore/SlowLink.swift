@@ -13,7 +13,7 @@ package struct SlowLink: Equatable, Sendable, CustomStringConvertible {
     /// How long the link takes for one row.
     package var rowMs: Int { rowBytes * 1000 / bytesPerSecond }
 
-    /// For so long no other client's write may be acknowledged at most. Where only one slave's link is slow the other one holds all, so nobody
-    /// waits for a row; else two may be ahead of a write.
+    /// For so long no other client's write may be acknowledged at most. Where only one slave's link is slow the other
+    /// one holds all, so nobody waits for a row; else two may be ahead of a write.
     package func silenceMsMax(onAllLinks: Bool) -> Int { 5_000 + (onAllLinks ? 2 * rowMs : 0) }
 }

@@ -19,8 +19,12 @@ package struct Summary: Sendable {
     package var lines: [String] {
         var rows: [(String, String)] = [("seed", "\(seed)"), ("rounds", "\(rounds.count)")]
         for kind in Fault.Kind.allCases {
-            let targets = Dictionary(grouping: rounds.filter { $0.kind == kind }, by: \.target).sorted { $0.key.rawValue < $1.key.rawValue }
-            for (target, faults) in targets { rows.append(("  \(kind.rawValue)/\(target.rawValue)", "\(faults.count)")) }
+            let targets = Dictionary(grouping: rounds.filter { $0.kind == kind }, by: \.target).sorted {
+                $0.key.rawValue < $1.key.rawValue
+            }
+            for (target, faults) in targets {
+                rows.append(("  \(kind.rawValue)/\(target.rawValue)", "\(faults.count)"))
+            }
         }
         rows.append(("kills of the master", "\(rounds.count { $0.masterLoss == .kill })"))
         rows.append(("epochs with a master", "\(epochs)"))
@@ -30,7 +34,9 @@ package struct Summary: Sendable {
         rows.append(("acknowledged writes lost", "\(Set(violations.filter { $0.kind == .lost }.map(\.value)).count)"))
         rows.append(("other checks failed", "\(violations.count { $0.kind != .lost })"))
         for loss in Fault.MasterLoss.allCases {
-            rows.append(("from a \(loss.rawValue) of the master to the next write", Self.spread(toFirstWriteMs[loss] ?? [])))
+            rows.append(
+                ("from a \(loss.rawValue) of the master to the next write", Self.spread(toFirstWriteMs[loss] ?? []))
+            )
         }
         let width = rows.map(\.0.count).max() ?? 0
         return rows.map { $0.0 + String(repeating: " ", count: width + 2 - $0.0.count) + $0.1 }

@@ -23,7 +23,8 @@ package struct Violation: Equatable, Sendable {
         case wrongHealth
         /// `.outcome` tells something else of a transaction than what became of it.
         case wrongOutcome
-        /// Something that a fault must not do: it cost the master its office, kept others from writing, left connections open.
+        /// Something that a fault must not do: it cost the master its office, kept others from writing, left
+        /// connections open.
         case harm
         /// `ddbnode verify` found nodes that differ, or could not compare them.
         case notVerified

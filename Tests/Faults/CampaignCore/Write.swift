@@ -24,10 +24,13 @@ package struct Write: Equatable, Sendable {
     package var isTransfer: Bool { what != .insert }
 
     /// The GTID of an acknowledged write. Only the text protocol reports it.
-    package var gtid: String? { outcome == .acknowledged && reply.hasPrefix("OK gtid=") ? String(reply.dropFirst("OK gtid=".count)) : nil }
+    package var gtid: String? {
+        outcome == .acknowledged && reply.hasPrefix("OK gtid=") ? String(reply.dropFirst("OK gtid=".count)) : nil
+    }
     private var sequence: UInt64? { gtid?.split(separator: "-").last.flatMap { UInt64($0) } }
 
-    /// Whether this write, if it was committed, is `other` or precedes it in the log. Nil if neither GTIDs nor times decide it.
+    /// Whether this write, if it was committed, is `other` or precedes it in the log. Nil if neither GTIDs nor times
+    /// decide it.
     func isOrdered(upTo other: Write) -> Bool? {
         if let sequence, let last = other.sequence { return sequence <= last }
         if outcome == .acknowledged, let endedMs, endedMs < other.beganMs { return true }
@@ -36,7 +39,11 @@ package struct Write: Equatable, Sendable {
 
     package var explanation: String {
         let end = endedMs.map { "ended at \($0) ms" } ?? "not ended"
-        return "\(isTransfer ? "transfer" : "insert") \(value), \(outcome.rawValue), asked of node \(node), begun at \(beganMs) ms, \(end): \(reply)"
+        return
+            """
+            \(isTransfer ? "transfer" : "insert") \(value), \(outcome.rawValue), asked of node \(node), begun at \
+            \(beganMs) ms, \(end): \(reply)
+            """
     }
 
     mutating func end(_ outcome: Outcome, _ reply: String, nowMs: Int) {

@@ -3,14 +3,16 @@ import Glibc
 
 @_silgen_name("LLVMFuzzerRunDriver")
 private func runDriver(
-    _ count: UnsafeMutablePointer<Int32>, _ arguments: UnsafeMutablePointer<UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>>,
+    _ count: UnsafeMutablePointer<Int32>,
+    _ arguments: UnsafeMutablePointer<UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>>,
     _ test: @convention(c) (UnsafePointer<UInt8>?, Int) -> Int32
 ) -> Int32
 
 /// What is given every input; chosen once, before the first.
 nonisolated(unsafe) private var target: (UnsafeRawBufferPointer) -> Void = { _ in }
 
-/// `fuzz <target> <libFuzzer's arguments>`: gives a parser inputs that reach further and further into it, until one crashes it.
+/// `fuzz <target> <libFuzzer's arguments>`: gives a parser inputs that reach further and further into it, until one
+/// crashes it.
 ///
 /// Source: https://llvm.org/docs/LibFuzzer.html
 @main
@@ -27,6 +29,7 @@ enum Main {
             runDriver(&count, &arguments) { start, count in
                 target(UnsafeRawBufferPointer(start: start, count: count))
                 return 0
-            })
+            }
+        )
     }
 }

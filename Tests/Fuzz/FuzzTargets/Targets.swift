@@ -20,10 +20,12 @@ import TextProtocol
 
 /// Every parser that reads bytes from outside, by name.
 ///
-/// Each must end, and crash at nothing. Those that take bytes as they come must also find the same however those are cut.
+/// Each must end, and crash at nothing. Those that take bytes as they come must also find the same however those are
+/// cut.
 package let targets: [String: @Sendable (UnsafeRawBufferPointer) -> Void] = [
-    "requests": requests, "sql": sql, "packets": packets, "replies": replies, "frames": frames, "peers": peers, "forwarded": forwarded,
-    "binlog": binlog, "config": config, "state": state, "tls": tls, "console": console, "http": http,
+    "requests": requests, "sql": sql, "packets": packets, "replies": replies, "frames": frames, "peers": peers,
+    "forwarded": forwarded, "binlog": binlog, "config": config, "state": state, "tls": tls, "console": console,
+    "http": http,
 ]
 
 /// Calls `body` with the input in pieces, as its first byte says; the rest in one piece where that is 0.
@@ -74,14 +76,19 @@ private func http(_ input: UnsafeRawBufferPointer) {
         var (reader, found, problem) = (HTTPReader(), [HTTPRequest](), HTTPParseError?.none)
         feed { piece in
             reader.append(piece)
-            do throws(HTTPParseError) { while problem == nil, let next = try reader.next() { found.append(next) } } catch { problem = error }
+            do throws(HTTPParseError) {
+                while problem == nil, let next = try reader.next() { found.append(next) }
+            } catch { problem = error }
         }
         return (found, problem)
     }
     let pieces = read { body in inPieces(input, body) }
     precondition(pieces == read { $0(whole(input)) }, "requests depend on how their bytes are cut")
     for request in pieces.0 {
-        _ = (request.credentials, request.isCrossOrigin, request.isSafeFromDNSRebinding, request.query["lag"].map { LagLimit($0) })
+        _ = (
+            request.credentials, request.isCrossOrigin, request.isSafeFromDNSRebinding,
+            request.query["lag"].map { LagLimit($0) }
+        )
         if !request.body.isEmpty { _ = JSON.members(of: request.body) }
     }
 }
@@ -116,7 +123,9 @@ private func console(_ input: UnsafeRawBufferPointer) {
 /// A server's: its greeting and its word on a login, then replies.
 private func replies(_ input: UnsafeRawBufferPointer) {
     var reader = PacketReader(payloadBytesMax: 1 << 16)
-    var login = LoginExchange(HandshakeResponse(capabilities: [.protocol41, .secureConnection, .pluginAuth, .deprecateEOF], user: [0x61]))
+    var login = LoginExchange(
+        HandshakeResponse(capabilities: [.protocol41, .secureConnection, .pluginAuth, .deprecateEOF], user: [0x61])
+    )
     var reply: StatementReply?
     inPieces(input) { piece in
         reader.append(piece)
@@ -158,7 +167,9 @@ private func peers(_ input: UnsafeRawBufferPointer) {
         VerifyScope(text), JSON.decode(input, as: PeerRequest.self), JSON.decode(input, as: PeerReply.self),
         JSON.decode(input, as: GatewayMessage.self)
     )
-    for request in [PeerRequest(releasedFields: fields), .election(.peerStatus), .monitoring(.report)].compactMap(\.self) {
+    for request in [PeerRequest(releasedFields: fields), .election(.peerStatus), .monitoring(.report)].compactMap(
+        \.self
+    ) {
         _ = PeerReply(releasedRows: [fields, fields, fields, fields], to: request)
     }
 }
@@ -166,7 +177,9 @@ private func peers(_ input: UnsafeRawBufferPointer) {
 private func forwarded(_ input: UnsafeRawBufferPointer) {
     _ = ForwardedRequest(input)
     _ = ForwardedReply(input)
-    for format in [RowPackets.Format.binary, .text(columnCount: 2)] { RowPackets(leading: input, format)?.forEach { _ in } }
+    for format in [RowPackets.Format.binary, .text(columnCount: 2)] {
+        RowPackets(leading: input, format)?.forEach { _ in }
+    }
 }
 
 private func tls(_ input: UnsafeRawBufferPointer) {
@@ -177,14 +190,19 @@ private func tls(_ input: UnsafeRawBufferPointer) {
 }
 
 private let tlsOfServer = try? TLSContext.forIncoming(
-    ClientTLS(identity: TLSIdentity.generate("fuzz", .server(["localhost"]))), [ClusterKey(secret: Array("0123456789abcdef".utf8))])
+    ClientTLS(identity: TLSIdentity.generate("fuzz", .server(["localhost"]))),
+    [ClusterKey(secret: Array("0123456789abcdef".utf8))]
+)
 nonisolated(unsafe) private let tlsRoom = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 20, alignment: 16)
 
 // MARK: Files
 
 private func config(_ input: UnsafeRawBufferPointer) {
     _ = SettingsSource(file: "node.json").load(Array(input))
-    for found in [JSON.decode(input, as: ClusterConfiguration.self), ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self))] {
+    for found in [
+        JSON.decode(input, as: ClusterConfiguration.self),
+        ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self)),
+    ] {
         _ = found.map { SettingsSource(file: nil).load(cluster: $0.values) }
     }
 }

@@ -14,7 +14,8 @@ struct SimulateCommand {
           --seeds K     how many runs; 1
           --stride S    from one seed to the next; 1
           --steps M     events with faults in each run; 2000
-          --scenario NAME  one of \(Scenario.allCases.map(\.rawValue).joined(separator: ", ")); by default it depends on the seed
+          --scenario NAME  one of \(Scenario.allCases.map(\.rawValue).joined(separator: ", ")); by default it depends \
+        on the seed
           --break RULE  break a rule on purpose: \(BrokenRule.allCases.map(\.rawValue).joined(separator: ", "))
           --keep-going  count the seeds that fail, don't stop at the first
           --progress    a line now and then
@@ -40,10 +41,14 @@ struct SimulateCommand {
             case "--stride": stride = try Self.number(&rest, option)
             case "--steps": steps = Int(clamping: try Self.number(&rest, option))
             case "--break":
-                guard let rule = rest.popFirst().flatMap(BrokenRule.init(rawValue:)) else { throw BadArgument(explanation: "--break: which rule?") }
+                guard let rule = rest.popFirst().flatMap(BrokenRule.init(rawValue:)) else {
+                    throw BadArgument(explanation: "--break: which rule?")
+                }
                 broken = rule
             case "--scenario":
-                guard let name = rest.popFirst().flatMap(Scenario.init(rawValue:)) else { throw BadArgument(explanation: "--scenario: which one?") }
+                guard let name = rest.popFirst().flatMap(Scenario.init(rawValue:)) else {
+                    throw BadArgument(explanation: "--scenario: which one?")
+                }
                 scenario = name
             case "--keep-going": keepsGoing = true
             case "--progress": showsProgress = true
@@ -54,7 +59,9 @@ struct SimulateCommand {
     }
 
     private static func number(_ rest: inout ArraySlice<String>, _ option: String) throws(BadArgument) -> UInt64 {
-        guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { throw BadArgument(explanation: "\(option): a number is missing") }
+        guard let number = rest.popFirst().flatMap({ UInt64($0) }) else {
+            throw BadArgument(explanation: "\(option): a number is missing")
+        }
         return number
     }
 
@@ -70,15 +77,27 @@ struct SimulateCommand {
             if showsProgress, (number + 1) % 1000 == 0 { report("\(number + 1) of \(seeds) seeds, \(failed) failed") }
         }
         report(
-            "\(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \(sum.reads) reads answered,"
-                + " \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members,"
-                + " \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) logs handed over,"
-                + " \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken, \(sum.acksChanges) changes of acks")
+            """
+            \(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \
+            \(sum.reads) reads answered,
+            """
+                + """
+                 \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members, \
+                \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) \
+                logs handed over, \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken, \
+                \(sum.acksChanges) changes of acks
+                """
+        )
         return failed == 0
     }
 
     private func runOne(_ seed: UInt64) -> SimulationOutcome {
-        let options = SimulationOptions(seed: seed, steps: steps, broken: broken, scenario: scenario ?? Scenario(seed: seed))
+        let options = SimulationOptions(
+            seed: seed,
+            steps: steps,
+            broken: broken,
+            scenario: scenario ?? Scenario(seed: seed)
+        )
         var outcome = SimulatedCluster(options, story: isVerbose ? { print($0) } : nil).run()
         outcome.violation = outcome.violation ?? FlowSimulation.run(seed: seed)
         if let violation = outcome.violation { report("seed \(seed), after \(outcome.events) events: \(violation)") }

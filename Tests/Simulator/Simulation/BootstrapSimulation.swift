@@ -1,8 +1,10 @@
 import Consensus
 
-/// Runs `PeerBootstrap` on nodes that start in any order, crash and lose their disks, over a network that delays and loses messages.
+/// Runs `PeerBootstrap` on nodes that start in any order, crash and lose their disks, over a network that delays and
+/// loses messages.
 ///
-/// It checks that members of two clusters never exist at the same time, and that all nodes form one cluster once the faults end.
+/// It checks that members of two clusters never exist at the same time, and that all nodes form one cluster once the
+/// faults end.
 package struct BootstrapSimulation {
     /// A rule that is broken on purpose, to show that the checks notice.
     package enum Defect: CaseIterable, Sendable {
@@ -37,14 +39,19 @@ package struct BootstrapSimulation {
     private var messages: [Message] = []
     private var lateMessages: [(due: Int, message: Message)] = []
     private var clusterCount = 0
-    /// Whether some messages are very late, and timeouts long enough to wait for them. A round's answers then describe different moments.
+    /// Whether some messages are very late, and timeouts long enough to wait for them. A round's answers then describe
+    /// different moments.
     private let hasSlowNetwork: Bool
     private let defect: Defect?
 
     /// Returns the first property that failed, or nil.
     package static func run(seed: UInt64, defect: Defect? = nil) -> String? {
         var simulation = BootstrapSimulation(
-            random: SplitMix64(seed: seed), nodes: Array(repeating: Node(), count: 2 + Int(seed % 4)), hasSlowNetwork: seed % 5 < 3, defect: defect)
+            random: SplitMix64(seed: seed),
+            nodes: Array(repeating: Node(), count: 2 + Int(seed % 4)),
+            hasSlowNetwork: seed % 5 < 3,
+            defect: defect
+        )
         for step in 0..<20_000 {
             simulation.step(step, crashesPerThousand: step < 1500 ? 2 << Int(seed / 4 % 6) : 0)
             if Set(simulation.nodes.compactMap(\.cluster)).count > 1 { return "two clusters exist at step \(step)" }
@@ -80,7 +87,9 @@ package struct BootstrapSimulation {
         switch nodes[index].phase {
         case .down where nodes[index].cluster != nil: nodes[index].phase = .serving
         case .down:
-            (nodes[index].process, nodes[index].machine) = (random.next(), PeerBootstrap(earlierPeerCount: defect == .anyNodeFounds ? 0 : index))
+            (nodes[index].process, nodes[index].machine) = (
+                random.next(), PeerBootstrap(earlierPeerCount: defect == .anyNodeFounds ? 0 : index)
+            )
             ask(index)
         case .asking(let answers): decide(index, answers.map { $0 ?? .undecided })
         // A node that has not been admitted in time restarts.
@@ -97,7 +106,9 @@ package struct BootstrapSimulation {
 
     private mutating func decide(_ index: Int, _ answers: [PeerBootstrap.Answer]) {
         let hasMajority = 2 * (answers.count { $0 != .undecided } + 1) > nodes.count
-        let counted = defect == .majoritySuffices && hasMajority ? answers.map { $0 == .undecided ? .empty(process: 0) : $0 } : answers
+        let counted =
+            defect == .majoritySuffices && hasMajority
+            ? answers.map { $0 == .undecided ? .empty(process: 0) : $0 } : answers
         if defect == .oneRoundSuffices { _ = nodes[index].machine.roundEnded(counted) }
         switch nodes[index].machine.roundEnded(counted) {
         case .wait: ask(index)
@@ -115,7 +126,10 @@ package struct BootstrapSimulation {
         let reply = { (body: Body) -> Message in (message.to, message.from, message.round, body) }
         switch (message.body, node.phase) {
         case (.question, .asking): messages.append(reply(.answer(.empty(process: node.process))))
-        case (.question, .joining): messages.append(reply(.answer(defect == .joiningNodeSaysEmpty ? .empty(process: node.process) : .undecided)))
+        case (.question, .joining):
+            messages.append(
+                reply(.answer(defect == .joiningNodeSaysEmpty ? .empty(process: node.process) : .undecided))
+            )
         case (.question, .serving): messages.append(reply(.answer(.member)))
         case (.hello, .serving): if let cluster = node.cluster { messages.append(reply(.welcome(cluster: cluster))) }
         case (.answer(let answer), .asking(var answers)) where message.round == node.round:

@@ -20,7 +20,8 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case witnessTrustsAll = "witness-trusts-all"
     /// A leader leaves a node out before the witness has recorded it.
     case shrinkBeforeRecorded = "shrink-before-recorded"
-    /// The first master lets nodes in before it stands in its own list, each under the id after the highest that is there.
+    /// The first master lets nodes in before it stands in its own list, each under the id after the highest that is
+    /// there.
     case linksBeforeFounding = "links-before-founding"
     /// A crash may bring back the list of members before the last one.
     case listNotSynced = "list-not-synced"
@@ -56,6 +57,7 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     var scenario: Scenario {
         if [.nonVoterPromoted, .preferenceIgnored, .acksJudgedAlone].contains(self) { return .sites }
         if self == .logNotRelayed { return .manual }
-        return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self) ? .forced : .membership
+        return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self)
+            ? .forced : .membership
     }
 }

@@ -26,11 +26,17 @@ struct Checker {
     mutating func leads(_ node: String, _ epoch: Epoch, log: EntryLog) {
         if let other = leaders[epoch], other != node { report("epoch \(epoch) has two leaders, \(other) and \(node)") }
         leaders[epoch] = node
-        // Its votes may come late: what leaders of later epochs have committed by now it need not have; it won't commit anything.
+        // Its votes may come late: what leaders of later epochs have committed by now it need not have; it won't commit
+        // anything.
         let before = reached.filter { $0.key <= epoch }.values.max() ?? 0
         guard log.count >= before, log.entries[..<before] == committed[..<before] else {
             let common = zip(log.entries, committed).prefix { $0 == $1 }.count
-            return report("the leader \(node) of epoch \(epoch) lacks what was committed: \(before) entries, of which it has \(common)")
+            return report(
+                """
+                the leader \(node) of epoch \(epoch) lacks what was committed: \(before) entries, of which it has \
+                \(common)
+                """
+            )
         }
     }
 
@@ -39,10 +45,23 @@ struct Checker {
     /// - Parameters:
     ///   - held: how many of those nodes that count have it on disk, as they are now.
     ///   - copies: how many must.
-    mutating func watermarkMoved(_ leader: String, _ epoch: Epoch, _ log: EntryLog, from old: Int, to new: Int, held: Int, copies: Int) {
+    mutating func watermarkMoved(
+        _ leader: String,
+        _ epoch: Epoch,
+        _ log: EntryLog,
+        from old: Int,
+        to new: Int,
+        held: Int,
+        copies: Int
+    ) {
         guard new > old else { return }
         if held < copies {
-            report("the watermark of \(leader) is at \(log.position(new)), which \(held) voters have on disk and \(copies) should")
+            report(
+                """
+                the watermark of \(leader) is at \(log.position(new)), which \(held) voters have on disk and \(copies) \
+                should
+                """
+            )
         }
         reached[epoch] = max(new, reached[epoch] ?? 0)
         for number in old..<new {
@@ -56,7 +75,9 @@ struct Checker {
     /// A node's database shows more than before.
     mutating func applied(_ node: String, _ log: EntryLog, from old: Int, to new: Int) {
         guard new <= log.count else { return report("\(node) shows \(new) entries of a log of \(log.count)") }
-        guard new <= committed.count else { return report("\(node) shows \(log.position(new)), which is not committed") }
+        guard new <= committed.count else {
+            return report("\(node) shows \(log.position(new)), which is not committed")
+        }
         guard new >= old else { return report("\(node) shows less than before: \(new) entries, not \(old)") }
         for number in old..<new where committed[number] != log.entries[number] {
             return report("\(node) shows \(log.entries[number]) where \(committed[number]) was committed")
@@ -65,7 +86,9 @@ struct Checker {
 
     /// A client was told that its write is done.
     mutating func acknowledged(_ entry: Entry, at count: Int, by node: String) {
-        guard count <= committed.count, committed[count - 1] == entry else { return report("\(node) acknowledges \(entry), which is not committed") }
+        guard count <= committed.count, committed[count - 1] == entry else {
+            return report("\(node) acknowledges \(entry), which is not committed")
+        }
         told = max(told, count)
         acknowledged += 1
     }
@@ -83,7 +106,9 @@ struct Checker {
         for (number, one) in logs.enumerated() {
             for other in logs[(number + 1)...] {
                 let both = one.history.resumePoint(for: other.history) ?? .start
-                guard let a = one.count(upTo: both), let b = other.count(upTo: both), one.entries[..<a] == other.entries[..<b] else {
+                guard let a = one.count(upTo: both), let b = other.count(upTo: both),
+                    one.entries[..<a] == other.entries[..<b]
+                else {
                     return report("two logs hold \(both) and differ before it")
                 }
             }
@@ -102,7 +127,9 @@ extension SimulatedCluster {
     /// A node has another list on disk.
     func check(_ list: MemberList, of node: SimulatedNode) {
         checkVotes(in: list)
-        if let fault = list.validationError(for: node.folder.identity) { checker.report("the list of \(node.name) can't be: \(fault)") }
+        if let fault = list.validationError(for: node.folder.identity) {
+            checker.report("the list of \(node.name) can't be: \(fault)")
+        }
         if node.leading != nil, list.memberSet.member(node.id)?.uuid != node.folder.uuid {
             checker.report("\(node.name) leads and is not in its own list: \(list.memberSet.explanation)")
         }

@@ -2,11 +2,15 @@ import ClusterModel
 import Consensus
 
 extension SimulatedNode {
-    var isServing: Bool { leading.map { $0.isServing || $0.takeover != nil && cluster.breaks(.serveBeforeMarker) } ?? false }
+    var isServing: Bool {
+        leading.map { $0.isServing || $0.takeover != nil && cluster.breaks(.serveBeforeMarker) } ?? false
+    }
 
     func write(_ value: Int) {
         guard let leading, isServing, leading.successor == nil else { return }
-        log.append(Entry(server: leading.server, sequence: log.end.sequence + 1, value: value, passUs: cluster.nextPassUs()))
+        log.append(
+            Entry(server: leading.server, sequence: log.end.sequence + 1, value: value, passUs: cluster.nextPassUs())
+        )
         if value > 0, isOnForcedSide { cluster.forced?.wasWritten = true }
         ship()
         syncLog()
@@ -35,7 +39,9 @@ extension SimulatedNode {
     /// A planned switch: no new writes from now on; the one that holds most is asked to stand once it holds all.
     func handOver() {
         guard let leading, leading.isServing, leading.successor == nil else { return }
-        let others = memberSet.dataVoters.filter { $0 != id && memberSet.member($0).flatMap(cluster.node)?.isManual != true }
+        let others = memberSet.dataVoters.filter {
+            $0 != id && memberSet.member($0).flatMap(cluster.node)?.isManual != true
+        }
         let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
         if let target { handOver(to: target) }
     }
@@ -49,7 +55,9 @@ extension SimulatedNode {
     }
 
     func successorAcknowledged(_ follower: NodeID) {
-        guard let leading, leading.successor == follower, leading.quorum.position(of: follower) == log.end else { return }
+        guard let leading, leading.successor == follower, leading.quorum.position(of: follower) == log.end else {
+            return
+        }
         perform(election.transferLeadership(to: follower, nowMs: nowMs))
     }
 

@@ -14,7 +14,9 @@ struct Clock {
     func nowMs(_ timeUs: Int) -> Int { localUs(timeUs) / 1000 }
 
     /// When it will show `localMs`; not before `timeUs`.
-    func timeUs(ofMs localMs: Int, nowUs timeUs: Int) -> Int { timeUs + max(0, (localMs * 1000 - localUs(timeUs)) * 1000 / permille + 1) }
+    func timeUs(ofMs localMs: Int, nowUs timeUs: Int) -> Int {
+        timeUs + max(0, (localMs * 1000 - localUs(timeUs)) * 1000 / permille + 1)
+    }
 
     mutating func change(_ timeUs: Int, permille: Int, leapUs: Int) {
         baseUs = localUs(timeUs) + leapUs

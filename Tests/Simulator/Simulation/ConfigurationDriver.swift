@@ -33,13 +33,19 @@ extension SimulatedNode {
     func configure() {
         guard cluster.options.changesConfiguration, let epoch = leading?.epoch, memberSet.isKnown else { return }
         if leading?.configuring == nil {
-            leading?.configuring = Configuring(writer: ConfigurationWriter(own: id, epoch: epoch, document: folder.configuration))
+            leading?.configuring = Configuring(
+                writer: ConfigurationWriter(own: id, epoch: epoch, document: folder.configuration)
+            )
         }
-        // With fewer than three voters, or after a forced promotion, an operator's choice of the master can lose a change.
+        // With fewer than three voters, or after a forced promotion, an operator's choice of the master can lose a
+        // change.
         if memberSet.voters.count < 3 || cluster.forced != nil { cluster.ledger.stored = [:] }
         guard !cluster.isCalm, cluster.chance(20) else { return handle { $0.advance($1) } }
         cluster.ledger.count += 1
-        let proposal: ConfigurationWriter.Proposal = ConfigurationWriter.Proposal(id: cluster.ledger.count, values: ["\(cluster.ledger.count)": "x"])
+        let proposal: ConfigurationWriter.Proposal = ConfigurationWriter.Proposal(
+            id: cluster.ledger.count,
+            values: ["\(cluster.ledger.count)": "x"]
+        )
         handle { $0.propose(proposal, $1) }
     }
 
@@ -47,26 +53,37 @@ extension SimulatedNode {
 
     func received(_ message: ConfigurationMessage, number: Int, from sender: Sender) {
         func answer(_ reply: ConfigurationMessage) { send(.configuration(reply, number: number), at: sender.place) }
-        func follows(_ epoch: Epoch) -> Bool { epoch == election.epoch && leading == nil || cluster.breaks(.formerMasterConfigures) }
+        func follows(_ epoch: Epoch) -> Bool {
+            epoch == election.epoch && leading == nil || cluster.breaks(.formerMasterConfigures)
+        }
         switch message {
         case .read(let epoch): answer(.copy(follows(epoch) ? folder.configuration : nil))
         case .check: answer(.verdict(cluster.chance(5) ? .refuses : .accepts))
         case .send(let document):
             // A member's disk may be full for this file alone.
             guard follows(document.stamp.epoch), !isLame || cluster.isCalm else { return answer(.copy(nil)) }
-            if !folder.configuration.isReplaced(by: document, in: document.stamp.epoch) || store(document) { answer(.copy(folder.configuration)) }
+            if !folder.configuration.isReplaced(by: document, in: document.stamp.epoch) || store(document) {
+                answer(.copy(folder.configuration))
+            }
         case .copy(let copy): requestEnded(number, copy: copy)
         case .verdict(let verdict): requestEnded(number, verdict: verdict)
         }
     }
 
-    func requestEnded(_ number: Int, copy: ClusterConfiguration? = nil, verdict: ConfigurationWriter.Verdict = .abstains) {
+    func requestEnded(
+        _ number: Int,
+        copy: ClusterConfiguration? = nil,
+        verdict: ConfigurationWriter.Verdict = .abstains
+    ) {
         guard let (node, proposal) = leading?.configuring?.requests.removeValue(forKey: number) else { return }
-        handle { writer, view in proposal.map { writer.checked(by: node, proposal: $0, verdict, view) } ?? writer.answered(by: node, copy: copy, view)
+        handle { writer, view in
+            proposal.map { writer.checked(by: node, proposal: $0, verdict, view) }
+                ?? writer.answered(by: node, copy: copy, view)
         }
     }
 
-    private func handle(_ event: (inout ConfigurationWriter, ConfigurationWriter.View) -> [ConfigurationWriter.Action]) {
+    private func handle(_ event: (inout ConfigurationWriter, ConfigurationWriter.View) -> [ConfigurationWriter.Action])
+    {
         guard var writer = leading?.configuring?.writer, !isDying else { return }
         let actions: [ConfigurationWriter.Action] = event(&writer, view)
         leading?.configuring?.writer = writer
@@ -75,13 +92,15 @@ extension SimulatedNode {
 
     private func perform(_ action: ConfigurationWriter.Action, in epoch: Epoch) {
         switch action {
-        case .read(let node) where cluster.breaks(.configurationNotRead): handle { [folder] in $0.answered(by: node, copy: folder.configuration, $1) }
+        case .read(let node) where cluster.breaks(.configurationNotRead):
+            handle { [folder] in $0.answered(by: node, copy: folder.configuration, $1) }
         case .read(let node): request(.read(epoch), of: node)
         case .send(let node, let document): request(.send(document), of: node)
         case .check(id, let proposal): handle { [id] in $0.checked(by: id, proposal: proposal.id, .accepts, $1) }
         case .check(let node, let proposal): request(.check, of: node, proposal: proposal.id)
         case .store(let document):
-            let lost: [String] = cluster.ledger.stored.filter { $0.value <= epoch && document[$0.key] == nil }.keys.sorted()
+            let lost: [String] = cluster.ledger.stored.filter { $0.value <= epoch && document[$0.key] == nil }.keys
+                .sorted()
             if !lost.isEmpty, memberSet.voters.count >= 3, cluster.forced == nil {
                 cluster.checker.report("\(name) drops the stored changes \(lost)")
             }
@@ -91,9 +110,8 @@ extension SimulatedNode {
             tell("has stored change \(proposal)")
             cluster.outcome.configurationChanges += 1
             if memberSet.voters.count >= 3 { cluster.ledger.stored["\(proposal)"] = epoch }
-            if let later = cluster.nodes.first(where: { $0.hasLaterConfiguration(than: epoch, without: "\(proposal)") }), memberSet.voters.count >= 3,
-                cluster.forced == nil
-            {
+            if let later = cluster.nodes.first(where: { $0.hasLaterConfiguration(than: epoch, without: "\(proposal)") }
+            ), memberSet.voters.count >= 3, cluster.forced == nil {
                 cluster.checker.report("\(name) reports change \(proposal), which the later master \(later.name) lacks")
             }
         case .answer(_, .unknown): break
@@ -128,6 +146,7 @@ extension SimulatedNode {
     /// Whether the member has its master's version, as every member must in the end.
     func hasConfiguration(of leader: SimulatedNode) -> Bool {
         !cluster.options.changesConfiguration
-            || leader.leading?.configuring?.writer.isReady == true && folder.configuration == leader.folder.configuration
+            || leader.leading?.configuring?.writer.isReady == true
+                && folder.configuration == leader.folder.configuration
     }
 }

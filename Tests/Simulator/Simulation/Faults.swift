@@ -6,8 +6,8 @@ extension SimulatedCluster {
         guard !isCalm else { return }
         put(.fault, inUs: random.number(in: weather.faultGapUs))
         let weights = [
-            weather.crashWeight, weather.pauseWeight, weather.partitionWeight, weather.clockWeight, weather.linkWeight, weather.handOverWeight,
-            weather.reconfigureWeight,
+            weather.crashWeight, weather.pauseWeight, weather.partitionWeight, weather.clockWeight, weather.linkWeight,
+            weather.handOverWeight, weather.reconfigureWeight,
         ]
         let sum = weights.reduce(0, +)
         guard sum > 0 else { return }
@@ -23,14 +23,17 @@ extension SimulatedCluster {
         case 1: (chance(40) ? leader ?? node : node).pause(forUs: random.number(in: 50_000..<1_000_000))
         case 2: partition()
         case 3: node.changeClock()
-        case 4: if let link = links.indices.suffix(8).randomElement(using: &random) { breakLink(link, noticeUs: 20_000) }
+        case 4:
+            if let link = links.indices.suffix(8).randomElement(using: &random) { breakLink(link, noticeUs: 20_000) }
         case 5: leader?.handOver()
         default: changeMembers()
         }
     }
 
     /// The newest node that thinks it leads.
-    var leader: SimulatedNode? { nodes.filter { $0.isUp && $0.election.isLeader }.max { $0.election.epoch < $1.election.epoch } }
+    var leader: SimulatedNode? {
+        nodes.filter { $0.isUp && $0.election.isLeader }.max { $0.election.epoch < $1.election.epoch }
+    }
 
     private func partition() {
         var places = Array(nodes.indices)

@@ -22,7 +22,10 @@ package enum FlowSimulation {
         let pauseMs = random.number(in: 0..<Self.durationMs)
         var slaves = [
             Slave(speed: bestSpeed, pause: 0..<0),
-            Slave(speed: bestSpeed * Double(random.number(in: 0..<100)) / 100, pause: pauseMs..<pauseMs + random.number(in: 0..<5000)),
+            Slave(
+                speed: bestSpeed * Double(random.number(in: 0..<100)) / 100,
+                pause: pauseMs..<pauseMs + random.number(in: 0..<5000)
+            ),
         ]
         var (controller, admission) = (ApplyLagController(), WriteAdmission())
         // Each client waits for its admission, and then for its commit.
@@ -47,9 +50,17 @@ package enum FlowSimulation {
             }
             if nowMs % ApplyLagController.intervalMs == 0 {
                 let applied = Dictionary(
-                    uniqueKeysWithValues: slaves.indices.map { (NodeID(rawValue: UInt32($0 + 2)) ?? .unassigned, slaves[$0].reported) })
+                    uniqueKeysWithValues: slaves.indices.map {
+                        (NodeID(rawValue: UInt32($0 + 2)) ?? .unassigned, slaves[$0].reported)
+                    }
+                )
                 controller.update(
-                    committed: UInt64(committed), applied: applied, queuedMs: admission.queuedMs(nowUs: nowMs * 1000), limitMs: limitMs, nowMs: nowMs)
+                    committed: UInt64(committed),
+                    applied: applied,
+                    queuedMs: admission.queuedMs(nowUs: nowMs * 1000),
+                    limitMs: limitMs,
+                    nowMs: nowMs
+                )
                 admission.perSecond = controller.quota?.commitsPerSecond
             }
             if nowMs == settleMs { committedAtSettle = committed }

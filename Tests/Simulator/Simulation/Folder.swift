@@ -36,7 +36,8 @@ struct Folder {
 }
 
 extension SimulatedNode {
-    /// Changes what is on disk; nothing follows that does not wait for it. False: the node died before, and nothing may be done that relies on it.
+    /// Changes what is on disk; nothing follows that does not wait for it. False: the node died before, and nothing may
+    /// be done that relies on it.
     func store(_ change: (inout Folder) -> Void) -> Bool {
         guard !isDying else { return false }
         if cluster.chance(cluster.weather.diesStoringPercent) {
@@ -58,10 +59,13 @@ extension SimulatedNode {
 
     /// Another node's list, if it is newer.
     func offered(_ list: MemberList, isFromMaster: Bool = false) {
-        // One that was not let in yet has none; a node that leads knows best, unless the list is that of a later leader.
+        // One that was not let in yet has none; a node that leads knows best, unless the list is that of a later
+        // leader.
         guard folder.id != nil, side.mayInstall(list, isFromMaster: isFromMaster) else { return }
         if leading != nil { return perform(election.observeEpoch(list.memberSet.stamp.epoch, nowMs: nowMs)) }
-        guard list.memberSet.stamp > memberSet.stamp || isFromMaster && list.split?.id != folder.list.split?.id else { return }
+        guard list.memberSet.stamp > memberSet.stamp || isFromMaster && list.split?.id != folder.list.split?.id else {
+            return
+        }
         switch list.validationError(for: folder.identity) {
         case nil:
             if folder.hasYielded, memberSet.member(id)?.kind == .learner, list.memberSet.member(id)?.kind == .voter {
@@ -80,7 +84,8 @@ extension SimulatedNode {
     var standingEnd: LogEnd { LogEnd(log.end) }
     var isShort: Bool { standingEnd < LogEnd(folder.acknowledged) }
 
-    /// Whether it has the first `count` entries of that log on disk. What its disk lost again, and its votes go by still, counts as there.
+    /// Whether it has the first `count` entries of that log on disk. What its disk lost again, and its votes go by
+    /// still, counts as there.
     func holds(_ other: EntryLog, to count: Int) -> Bool {
         if isShort, LogEnd(other.position(count)) <= LogEnd(folder.acknowledged) { return true }
         return count == 0 || log.durable >= count && log.entries[count - 1] == other.entries[count - 1]
@@ -94,7 +99,9 @@ extension SimulatedNode {
 
     /// A disk loses what it had confirmed: of the journal, what the database has not applied.
     func loseTail() {
-        guard cluster.options.scenario == .membership, !folder.isWitness, !folder.wrote, applied < log.durable, cluster.mayLose(self) else { return }
+        guard cluster.options.scenario == .membership, !folder.isWitness, !folder.wrote, applied < log.durable,
+            cluster.mayLose(self)
+        else { return }
         log.cut(to: cluster.random.number(in: applied..<log.durable))
         tell("its disk lost what it had: the log ends at \(log.end), acknowledged was \(folder.acknowledged)")
         cluster.outcome.losses += 1
@@ -104,7 +111,8 @@ extension SimulatedNode {
 extension SimulatedCluster {
     /// Whether what this node has may be taken from it: with the last copy of something that counted no rules help.
     ///
-    /// Another node that votes, and lost nothing itself, must have all that this one and any other that lost something ever acknowledged.
+    /// Another node that votes, and lost nothing itself, must have all that this one and any other that lost something
+    /// ever acknowledged.
     func mayLose(_ node: SimulatedNode) -> Bool {
         let promised = nodes.filter { $0 === node || $0.isShort }.map { LogEnd($0.folder.acknowledged) }.max() ?? .start
         return voters.contains { $0 !== node && !$0.isShort && promised <= LogEnd($0.log.position($0.log.durable)) }

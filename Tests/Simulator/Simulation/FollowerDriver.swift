@@ -29,11 +29,17 @@ extension SimulatedNode {
     // MARK: Dialling
 
     func dial() {
-        guard isUp, leading == nil, !isAsking, following.link == nil, let master = following.master, master != place else { return }
+        guard isUp, leading == nil, !isAsking, following.link == nil, let master = following.master, master != place
+        else { return }
         following.dials += 1
         guard let link = cluster.dial(from: place, to: master) else { return retryLater() }
         following.link = link
-        let applicant = JoinRequest(uuid: folder.uuid, wanted: folder.id, address: address.description, isWitness: folder.isWitness)
+        let applicant = JoinRequest(
+            uuid: folder.uuid,
+            wanted: folder.id,
+            address: address.description,
+            isWitness: folder.isWitness
+        )
         cluster.send(.join(applicant), on: link, toLeader: true)
     }
 
@@ -134,10 +140,17 @@ extension SimulatedNode {
             tell("joined the cluster")
             cluster.checkIDs(self)
             election = Election(
-                own: id, hardState: election.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: cluster.random.next(),
-                nowMs: nowMs)
+                own: id,
+                hardState: election.hardState,
+                electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
+                seed: cluster.random.next(),
+                nowMs: nowMs
+            )
         }
-        perform(election.recordLeaderContact(leader, epoch: epoch, nowMs: nowMs), then: .admitted(leader, epoch, link: link))
+        perform(
+            election.recordLeaderContact(leader, epoch: epoch, nowMs: nowMs),
+            then: .admitted(leader, epoch, link: link)
+        )
     }
 
     /// The epoch is on disk: what is acknowledged from here on no earlier master can cut.
@@ -159,12 +172,15 @@ extension SimulatedNode {
         switch LogMatch(common: position, logEnd: log.end, applied: log.position(applied)) {
         case .same: break
         case .cut(let common):
-            guard let count = log.count(upTo: common) else { return cluster.checker.report("\(name) is to cut at \(common), which it lacks") }
+            guard let count = log.count(upTo: common) else {
+                return cluster.checker.report("\(name) is to cut at \(common), which it lacks")
+            }
             tell("cuts its journal from \(log.end) to \(common)")
             // A log that was short already may have lost a part of what is cut.
             if !isShort { folder.acknowledged = common }
             log.cut(to: count)
-        case .diverged(let common, let applied): return cluster.checker.report("\(name) diverged: \(common) in common, \(applied) applied")
+        case .diverged(let common, let applied):
+            return cluster.checker.report("\(name) diverged: \(common) in common, \(applied) applied")
         }
         following.isMatched = true
         tellLeader()
@@ -174,7 +190,9 @@ extension SimulatedNode {
     private func append(_ entries: [Entry]) {
         guard following.isMatched else { return }
         for entry in entries { log.append(entry) }
-        if cluster.breaks(.ackBeforeFsync), let link = following.link { cluster.send(.ack(ack(log.end)), on: link, toLeader: true) }
+        if cluster.breaks(.ackBeforeFsync), let link = following.link {
+            cluster.send(.ack(ack(log.end)), on: link, toLeader: true)
+        }
         syncLog()
         applyMore()
     }
@@ -197,9 +215,13 @@ extension SimulatedNode {
 
     /// A log that lost its end may be whole again without that.
     func lookAtTail() {
-        guard isShort, following.isMatched, let leader = following.leader, let heartbeat = following.heartbeat else { return }
+        guard isShort, following.isMatched, let leader = following.leader, let heartbeat = following.heartbeat else {
+            return
+        }
         let durable = log.position(log.durable)
-        guard following.tail.hasRecovered(leaderEnd: heartbeat.position, epoch: leader.epoch, durable: durable) else { return }
+        guard following.tail.hasRecovered(leaderEnd: heartbeat.position, epoch: leader.epoch, durable: durable) else {
+            return
+        }
         tell("need not have what it lost behind \(durable)")
         folder.acknowledged = durable
     }

@@ -15,7 +15,8 @@ struct ForcedPromotion {
     let undisturbedMaster: Int?
     /// Whether the operator has declared the other side lost.
     let isFinal: Bool
-    /// Whether a client has sent a write to the forced side, or a restart has left a write there whose origin no node knows.
+    /// Whether a client has sent a write to the forced side, or a restart has left a write there whose origin no node
+    /// knows.
     var wasWritten: Bool = false
 }
 
@@ -30,12 +31,14 @@ extension EntryLog {
 }
 
 extension SimulatedCluster {
-    /// Isolates a node, and in some runs crashes all others. At the next look, the operator forces the promotion of that node.
+    /// Isolates a node, and in some runs crashes all others. At the next look, the operator forces the promotion of
+    /// that node.
     func forcePromotion() {
         guard options.scenario == .forced, forced == nil, !isCalm else { return }
         guard let node = isolated, node.mayBeForced else {
             let node: SimulatedNode = nodes[random.number(in: 0..<nodes.count)]
-            guard let kind = node.memberSet.member(node.id)?.kind, kind == .voter || kind == .learner && !node.wantsVote else { return }
+            guard let kind = node.memberSet.member(node.id)?.kind, kind == .voter || kind == .learner && !node.wantsVote
+            else { return }
             isolated = node
             return isolate(node)
         }
@@ -45,12 +48,19 @@ extension SimulatedCluster {
         if isPowerCut { for other in others { other.crash() } }
         let master: SimulatedNode? = others.first { other in
             let linked: [NodeID] = other.leading?.peers.values.map(\.member.id).filter { $0 != node.id } ?? []
-            return other.isServing && nowUs - other.servingSinceUs > 200_000 && other.memberSet.isMajority(Set(linked + [other.id]))
+            return other.isServing && nowUs - other.servingSinceUs > 200_000
+                && other.memberSet.isMajority(Set(linked + [other.id]))
         }
         guard let id = WriterID(epoch: node.election.epoch.next, node: node.id) else { return }
         forced = ForcedPromotion(
-            id: id, atUs: nowUs, checker: checker.forked(at: node.log), base: node.log.entries, hasClients: (chance(60), chance(70)),
-            undisturbedMaster: isUndisturbed && !isPowerCut ? master?.place : nil, isFinal: chance(25))
+            id: id,
+            atUs: nowUs,
+            checker: checker.forked(at: node.log),
+            base: node.log.entries,
+            hasClients: (chance(60), chance(70)),
+            undisturbedMaster: isUndisturbed && !isPowerCut ? master?.place : nil,
+            isFinal: chance(25)
+        )
         node.promoteByForce(as: id, isFinal: forced?.isFinal == true)
     }
 
@@ -70,10 +80,17 @@ extension SimulatedCluster {
             guard node.leading != nil else { return }
             outcome.forcedSideLosses += 1
             guard writes.contains(where: \.isOnForcedSide) else { return }
-            if missingOnForcedSide.isEmpty { checker.report("\(node.name) has acknowledged writes, and gives way to a side that has none") }
+            if missingOnForcedSide.isEmpty {
+                checker.report("\(node.name) has acknowledged writes, and gives way to a side that has none")
+            }
             // The two sides read their clocks one message apart.
             if winner.firstServedUs ?? .max > forced.atUs + weather.delayUs.upperBound + 1000 {
-                checker.report("\(node.name) has acknowledged writes, and gives way to \(winner.name), which has not served throughout")
+                checker.report(
+                    """
+                    \(node.name) has acknowledged writes, and gives way to \(winner.name), which has not served \
+                    throughout
+                    """
+                )
             }
             return
         }
@@ -82,14 +99,18 @@ extension SimulatedCluster {
         if missingOnForcedSide.contains(where: node.log.contains), !forced.wasWritten {
             checker.report("\(node.name) gives up acknowledged writes for a side that has none")
         }
-        if forced.undisturbedMaster == node.place, missingOnForcedSide.contains(where: { $0.server == node.leading?.server }) {
+        if forced.undisturbedMaster == node.place,
+            missingOnForcedSide.contains(where: { $0.server == node.leading?.server })
+        {
             checker.report("\(node.name) has served throughout and acknowledged writes, and gives way")
         }
     }
 
     /// Whether every data node is on the leader's side, and has caught up there.
     func isReunited(under leader: SimulatedNode) -> Bool {
-        nodes.allSatisfy { !$0.isWanted || $0.folder.isWitness || $0.isOnForcedSide == leader.isOnForcedSide && !$0.folder.hasYielded }
+        nodes.allSatisfy {
+            !$0.isWanted || $0.folder.isWitness || $0.isOnForcedSide == leader.isOnForcedSide && !$0.folder.hasYielded
+        }
     }
 
     func checkCutOffWritesAreReported() {

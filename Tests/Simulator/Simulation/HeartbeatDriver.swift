@@ -10,19 +10,24 @@ extension SimulatedNode {
         continueRelay()
         guard let leading, isUp, !isDying else { return }
         let linked = Set(leading.peers.values.map(\.member.id))
-        for member in memberSet.members where member.id != id && !linked.contains(member.id) { send(.leads(leading.epoch), to: member.id) }
+        for member in memberSet.members where member.id != id && !linked.contains(member.id) {
+            send(.leads(leading.epoch), to: member.id)
+        }
         sendHeartbeats()
         ship()
         reviewInSync()
         reviewSplit()
         reviewSites()
         reviewPromotions()
-        if cluster.chance(cluster.breaks(.reconfigureAtOnce) ? 20 : cluster.weather.churnPercent) { cluster.changeMembers() }
+        if cluster.chance(cluster.breaks(.reconfigureAtOnce) ? 20 : cluster.weather.churnPercent) {
+            cluster.changeMembers()
+        }
         put(.heartbeat, inUs: SimulatedCluster.heartbeatMs * 1000)
     }
 
     private var advertisedPosition: Position {
-        leading?.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.epochMarker) } ?? log.position(applied)
+        leading?.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.epochMarker) }
+            ?? log.position(applied)
     }
 
     func sendHeartbeats() {
@@ -33,7 +38,9 @@ extension SimulatedNode {
         leading.sentMs[number &- 256] = nil
         self.leading = leading
         let heartbeat = Heartbeat(number: number, position: advertisedPosition, commitment: commitment)
-        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.send(.heartbeat(heartbeat), on: peer.link, toLeader: false) }
+        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) {
+            cluster.send(.heartbeat(heartbeat), on: peer.link, toLeader: false)
+        }
         answerReads()
     }
 
@@ -59,7 +66,9 @@ extension SimulatedNode {
         } else {
             let point = log.history.ledByWriter(by: leading.server).resumePoint(for: history)
             guard let point, let count = log.count(upTo: point) else {
-                return cluster.checker.report("\(cluster.nodes[place].name) has \(history.end), which its leader \(name) lacks")
+                return cluster.checker.report(
+                    "\(cluster.nodes[place].name) has \(history.end), which its leader \(name) lacks"
+                )
             }
             cluster.send(.resume(after: point), on: link, toLeader: false)
             self.leading?.quorum.replicationResumed(by: peer.member.id, at: point)
@@ -87,7 +96,11 @@ extension SimulatedNode {
         if leading?.quorum.acked(by: id, to: ack.received) == true { watermarkMoved() }
         let (committed, now) = (max(leading?.quorum.watermark ?? .start, advertisedPosition), nowMs)
         let verdict = leading?.peers[place]?.catchUpRounds.recordAck(
-            received: ack.received, committed: committed, nowMs: now, limitMs: SimulatedCluster.electionTimeoutMs)
+            received: ack.received,
+            committed: committed,
+            nowMs: now,
+            limitMs: SimulatedCluster.electionTimeoutMs
+        )
         promote(id, keepsUp: verdict == .caughtUp)
         successorAcknowledged(id)
         if let marker = leading?.takeover?.epochMarker, ack.received < Position(marker) { tenderMoment() }

@@ -6,11 +6,17 @@ extension SimulatedNode {
     func reviewInSync() {
         guard leading?.inSync != nil else { return beginInSync() }
         guard var leading else { return }
-        let heard = leading.peers.values.filter { $0.isMatched && nowMs - $0.heardMs < SimulatedCluster.electionTimeoutMs / 2 }
+        let heard = leading.peers.values.filter {
+            $0.isMatched && nowMs - $0.heardMs < SimulatedCluster.electionTimeoutMs / 2
+        }
         // Once more: it may not have been answered.
         let again = leading.inSync?.pendingRecord.map { [InSyncSet.Action.storeOnWitness($0)] } ?? []
         let holders = leading.changes?.installedBy ?? []
-        let found = leading.inSync?.proposeMembers(Set(heard.map(\.member.id)).union([id]), quorum: leading.quorum, listHolders: holders)
+        let found = leading.inSync?.proposeMembers(
+            Set(heard.map(\.member.id)).union([id]),
+            quorum: leading.quorum,
+            listHolders: holders
+        )
         let actions = again + (found ?? [])
         self.leading = leading
         perform(actions)
@@ -18,7 +24,9 @@ extension SimulatedNode {
 
     /// A witness joined a master that serves: what it wrote until here must be on all that count.
     private func beginInSync() {
-        guard let leading, leading.isServing, let witness = memberSet.witness, leading.changes?.installedBy.contains(witness) == true else {
+        guard let leading, leading.isServing, let witness = memberSet.witness,
+            leading.changes?.installedBy.contains(witness) == true
+        else {
             return
         }
         self.leading?.inSync = InSyncSet(own: id, epoch: leading.epoch, begun: log.end, memberSet: memberSet)
@@ -30,7 +38,9 @@ extension SimulatedNode {
     func witnessChanged() {
         guard let leading, leading.inSync != nil, memberSet.witness == nil else { return }
         self.leading?.inSync?.witnessRemoved()
-        guard self.leading?.inSync?.canBeDropped(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
+        guard self.leading?.inSync?.canBeDropped(installedBy: leading.changes?.installedBy ?? []) ?? false else {
+            return
+        }
         self.leading?.inSync = nil
         self.leading?.changes?.oldListsCannotElect()
         if folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return } }
@@ -56,7 +66,8 @@ extension SimulatedNode {
     /// The witness has this on disk.
     func recorded(_ kept: InSyncRecord) {
         guard let pending = leading?.inSync?.pendingRecord else { return }
-        let actions = (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.renumberPendingRecord(by: kept)) ?? []
+        let actions =
+            (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.renumberPendingRecord(by: kept)) ?? []
         perform(actions)
     }
 }

@@ -13,17 +13,31 @@ extension SimulatedNode {
         guard let (takeover, actions) = Takeover.start(epoch, own: id, logEnd: log.end) else { return }
         let epochStart = cluster.breaks(.commitOldEpochByCount) ? 0 : takeover.epochMarker.sequence
         leading = Leading(
-            epoch: epoch, server: takeover.epochMarker.serverID, takeover: takeover, tailCount: log.count + 1, isLogOpen: true,
-            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start, epochStart: epochStart), answered: log.count + 1)
+            epoch: epoch,
+            server: takeover.epochMarker.serverID,
+            takeover: takeover,
+            tailCount: log.count + 1,
+            isLogOpen: true,
+            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start, epochStart: epochStart),
+            answered: log.count + 1
+        )
         if !election.logRecipients.isEmpty {
             cluster.outcome.relays += 1
             leading?.relay = LogRelay(
-                to: election.logRecipients, marker: Position(takeover.epochMarker), electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
-                nowMs: nowMs)
+                to: election.logRecipients,
+                marker: Position(takeover.epochMarker),
+                electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
+                nowMs: nowMs
+            )
         }
         guard beginMembership(marker: Position(takeover.epochMarker)) else { return }
         if memberSet.witness != nil {
-            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.epochMarker), memberSet: memberSet)
+            leading?.inSync = InSyncSet(
+                own: id,
+                epoch: epoch,
+                begun: Position(takeover.epochMarker),
+                memberSet: memberSet
+            )
         }
         configureGate()
         perform(actions)
@@ -40,8 +54,14 @@ extension SimulatedNode {
         log.synced(log.count)
         election.leadUnelected(nowMs: nowMs)
         leading = Leading(
-            epoch: epoch, server: writer.serverID, takeover: nil, tailCount: log.count, isLogOpen: false,
-            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start), answered: log.count)
+            epoch: epoch,
+            server: writer.serverID,
+            takeover: nil,
+            tailCount: log.count,
+            isLogOpen: false,
+            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start),
+            answered: log.count
+        )
         // In the same step: no link comes between.
         if !cluster.breaks(.linksBeforeFounding) { guard beginMembership(marker: .start) else { return } }
         configureGate()
@@ -61,7 +81,9 @@ extension SimulatedNode {
         endConfiguring()
         self.leading = nil
         splitting.lastLeader.atMs = nowMs
-        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
+        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) {
+            cluster.breakLink(peer.link, noticeUs: 20_000)
+        }
         if leading.takeover?.isDatabaseStillSlave ?? false { dial() } else { restartAsSlave() }
     }
 
@@ -111,7 +133,10 @@ extension SimulatedNode {
         if cluster.breaks(.linksBeforeFounding), leading?.changes == nil {
             guard leading?.isLogOpen == true else {
                 leading?.isLogOpen = true
-                return put(.opened(election.epoch, isOpen: true), inUs: cluster.random.number(in: cluster.weather.openUs))
+                return put(
+                    .opened(election.epoch, isOpen: true),
+                    inUs: cluster.random.number(in: cluster.weather.openUs)
+                )
             }
             guard beginMembership(marker: .start) else { return }
             configureGate()
@@ -124,7 +149,9 @@ extension SimulatedNode {
 
     /// Nobody is served before enough nodes hold what its log held when it began.
     private func openIfSafe() {
-        guard let leading, leading.takeover == nil, leading.isLogOpen, !leading.isOpen, leading.watermarkCount >= leading.tailCount else { return }
+        guard let leading, leading.takeover == nil, leading.isLogOpen, !leading.isOpen,
+            leading.watermarkCount >= leading.tailCount
+        else { return }
         self.leading?.isOpen = true
         serve()
     }
@@ -132,7 +159,11 @@ extension SimulatedNode {
     private func serve() {
         tell("serves")
         (servingSinceUs, firstServedUs) = (cluster.nowUs, firstServedUs ?? cluster.nowUs)
-        if isManual { cluster.checker.report("\(name) serves, although its failover.mode is manual and no operator has asked for it") }
+        if isManual {
+            cluster.checker.report(
+                "\(name) serves, although its failover.mode is manual and no operator has asked for it"
+            )
+        }
         commit()
     }
 
@@ -155,7 +186,8 @@ extension SimulatedNode {
         let isAhead = elects || !folder.wrote
         if isAhead, folder.wrote, !folder.sentAhead { guard store({ $0.sentAhead = true }) else { return } }
         let limit = isAhead ? log.count : log.durable
-        for (place, peer) in elected.peers.sorted(by: { $0.key < $1.key }) where peer.isMatched && peer.member.kind != .witness {
+        for (place, peer) in elected.peers.sorted(by: { $0.key < $1.key })
+        where peer.isMatched && peer.member.kind != .witness {
             var sent = peer.sent
             while sent < limit {
                 let next = min(limit, sent + cluster.random.number(in: cluster.weather.batch))
@@ -192,7 +224,17 @@ extension SimulatedNode {
         let (voters, copies) = counted
         // Whose folder is gone had it: only nodes that were taken out begin again.
         let held = voters.compactMap { memberSet.member($0) }.count { cluster.node($0)?.holds(log, to: count) ?? true }
-        check { $0.watermarkMoved(name, before.epoch, log, from: before.watermarkCount, to: count, held: held, copies: copies) }
+        check {
+            $0.watermarkMoved(
+                name,
+                before.epoch,
+                log,
+                from: before.watermarkCount,
+                to: count,
+                held: held,
+                copies: copies
+            )
+        }
         leading?.watermarkCount = count
         if cluster.chance(50) { tellCommitment() }
         guard before.relay == nil else { return }
@@ -216,7 +258,9 @@ extension SimulatedNode {
             guard entry.value > 0 else { continue }
             check { $0.acknowledged(entry, at: number + 1, by: name) }
             self.leading?.lastClientCommit = entry.position
-            if cluster.options.scenario == .forced { cluster.writes.append(AcknowledgedWrite(entry: entry, isOnForcedSide: isOnForcedSide)) }
+            if cluster.options.scenario == .forced {
+                cluster.writes.append(AcknowledgedWrite(entry: entry, isOnForcedSide: isOnForcedSide))
+            }
             if cluster.isCalm, cluster.calmAcknowledged == 0, entry.passUs > 0 || !cluster.weather.hasLargeWrites {
                 cluster.calmAcknowledged = number + 1
             }

@@ -7,7 +7,12 @@ extension SimulatedNode {
     func start() {
         let seed = cluster.random.next()
         election = Election(
-            own: id, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: nowMs)
+            own: id,
+            hardState: folder.hardState,
+            electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
+            seed: seed,
+            nowMs: nowMs
+        )
         isUp = true
         splitting = Splitting(lastLeader: (nil, nowMs))
         guard mayLeadUnelected else { return becomeSlave() }
@@ -23,8 +28,13 @@ extension SimulatedNode {
     private var mayLeadUnelected: Bool {
         guard !folder.isWitness, !folder.hasYielded, folder.wrote || folder.list.split == nil else { return false }
         let start = UnelectedLeadership(
-            isBootstrapNode: isBootstrapNode, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
-            othersMayElect: folder.othersMayElect, isUnsettled: false)
+            isBootstrapNode: isBootstrapNode,
+            wrote: folder.wrote,
+            hardState: folder.hardState,
+            mayLackWhatItSent: folder.mayLackWhatItSent,
+            othersMayElect: folder.othersMayElect,
+            isUnsettled: false
+        )
         return start.isAllowed(id, memberSet, rules)
     }
 
@@ -125,6 +135,10 @@ extension SimulatedNode {
     }
 
     func changeClock() {
-        clock.change(cluster.nowUs, permille: 800 + cluster.random.number(in: 0..<401), leapUs: cluster.random.number(in: 0..<500_000))
+        clock.change(
+            cluster.nowUs,
+            permille: 800 + cluster.random.number(in: 0..<401),
+            leapUs: cluster.random.number(in: 0..<500_000)
+        )
     }
 }

@@ -1,7 +1,8 @@
 import ClusterModel
 import Consensus
 
-/// A stream between a leader and a follower, which dialled it: in order, until it breaks; then what was under way is lost.
+/// A stream between a leader and a follower, which dialled it: in order, until it breaks; then what was under way is
+/// lost.
 struct Link {
     let leader: Int
     let follower: Int
@@ -16,7 +17,10 @@ extension SimulatedCluster {
         guard !chance(weather.datagramLossPercent) else { return }
         put(.datagram(message, from: from, to: to), inUs: random.number(in: weather.delayUs))
         if chance(weather.datagramTwicePercent) {
-            put(.datagram(message, from: from, to: to), inUs: random.number(in: weather.delayUs) * random.number(in: 1..<20))
+            put(
+                .datagram(message, from: from, to: to),
+                inUs: random.number(in: weather.delayUs) * random.number(in: 1..<20)
+            )
         }
     }
 
@@ -37,7 +41,9 @@ extension SimulatedCluster {
         if case .entries(let entries) = message {
             arrivesUs = max(arrivesUs, links[link].lastLogUs) + entries.reduce(0) { $0 + $1.passUs }
             links[link].lastLogUs = arrivesUs
-            if !breaks(.heartbeatsBehindData) { return queue.put(.stream(message, link: link, toLeader: toLeader), atUs: arrivesUs) }
+            if !breaks(.heartbeatsBehindData) {
+                return queue.put(.stream(message, link: link, toLeader: toLeader), atUs: arrivesUs)
+            }
         }
         if toLeader { links[link].lastUs.toLeader = arrivesUs } else { links[link].lastUs.toFollower = arrivesUs }
         queue.put(.stream(message, link: link, toLeader: toLeader), atUs: arrivesUs)
@@ -47,11 +53,14 @@ extension SimulatedCluster {
     func breakLink(_ link: Int, noticeUs: Int) {
         guard links[link].isOpen else { return }
         links[link].isOpen = false
-        for atLeader in [true, false] { put(.linkLost(link: link, atLeader: atLeader), inUs: random.number(in: 100..<100 + noticeUs)) }
+        for atLeader in [true, false] {
+            put(.linkLost(link: link, atLeader: atLeader), inUs: random.number(in: 100..<100 + noticeUs))
+        }
     }
 
     func breakLinks(of node: Int, noticeUs: Int) {
-        for link in links.indices where links[link].isOpen && (links[link].leader == node || links[link].follower == node) {
+        for link in links.indices
+        where links[link].isOpen && (links[link].leader == node || links[link].follower == node) {
             breakLink(link, noticeUs: noticeUs)
         }
     }

@@ -12,7 +12,8 @@ extension SimulatedCluster {
         // The master answered that it is removed: for good, whoever leads next.
         let isSettled = leader.leading?.changes?.isListCommitted ?? false
         let gone = nodes.filter { node in
-            node.isRemoved && node.isUp && isExpendable(node) && isSettled && !leader.memberSet.members.contains { $0.uuid == node.folder.uuid }
+            node.isRemoved && node.isUp && isExpendable(node) && isSettled
+                && !leader.memberSet.members.contains { $0.uuid == node.folder.uuid }
         }
         switch random.number(in: 0..<3) {
         case 0: new.randomElement(using: &random)?.join(at: leader.place)
@@ -24,7 +25,8 @@ extension SimulatedCluster {
     private func remove(by leader: SimulatedNode) {
         let others = leader.memberSet.members.filter { $0.id != leader.id }
         // Mostly they leave enough that the cluster elects.
-        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.memberSet.dataVoters.count > 3 || chance(15)
+        guard let member = others.randomElement(using: &random),
+            member.kind != .voter || leader.memberSet.dataVoters.count > 3 || chance(15)
         else {
             return
         }
@@ -41,33 +43,46 @@ extension SimulatedCluster {
         for node in nodes { node.search() }
         forcePromotion()
         guard forced == nil else { return promoteOnEachSide() }
-        // A master that was removed while it was cut off never learns that, if none of the members that it knows is left.
+        // A master that was removed while it was cut off never learns that, if none of the members that it knows is
+        // left.
         let newest = nodes.map(\.memberSet.stamp).max()
         let onlyVoter = nodes.first { $0.isUp && $0.memberSet.stamp == newest && $0.memberSet.voters == [$0.id] }
         if let leader, let onlyVoter, leader.election.epoch < onlyVoter.memberSet.stamp.epoch {
             return onlyVoter.promote()
         }
         if let leader {
-            // Where strangers were told to look nobody may know the cluster any more; one that was let in and has no list yet is none the wiser.
+            // Where strangers were told to look nobody may know the cluster any more; one that was let in and has no
+            // list yet is none the wiser.
             let known = Set(leader.memberSet.members.map(\.uuid))
-            for node in nodes where isCalm && node.isUp && (!node.memberSet.isKnown || !known.contains(node.folder.uuid)) {
+            for node in nodes
+            where isCalm && node.isUp && (!node.memberSet.isKnown || !known.contains(node.folder.uuid)) {
                 node.look(at: leader.place)
             }
             return
         }
-        let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.memberSet.member($0.id)?.kind == .voter }
+        let able = nodes.filter {
+            $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.memberSet.member($0.id)?.kind == .voter
+        }
         let best = able.max { ($0.standingEnd, $0.memberSet.stamp) < ($1.standingEnd, $1.memberSet.stamp) }
         guard let best, !best.elects else { return }
         // With too few copies, the operator waits until all nodes are back, and no former master can go on.
-        if sites?.changesAcks == true, !isCalm || nodes.contains(where: { $0.isWanted && (!$0.isUp || $0.folder.wrote) }) { return }
+        if sites?.changesAcks == true,
+            !isCalm || nodes.contains(where: { $0.isWanted && (!$0.isUp || $0.folder.wrote) })
+        {
+            return
+        }
         best.promote()
     }
 
     private func promoteOnEachSide() {
         for isForced in [false, true] {
-            let side: [SimulatedNode] = nodes.filter { $0.isUp && $0.isOnForcedSide == isForced && !$0.folder.hasYielded }
+            let side: [SimulatedNode] = nodes.filter {
+                $0.isUp && $0.isOnForcedSide == isForced && !$0.folder.hasYielded
+            }
             let able: [SimulatedNode] = side.filter { $0.memberSet.member($0.id)?.kind == .voter }
-            let best: SimulatedNode? = able.max { ($0.standingEnd, $0.memberSet.stamp) < ($1.standingEnd, $1.memberSet.stamp) }
+            let best: SimulatedNode? = able.max {
+                ($0.standingEnd, $0.memberSet.stamp) < ($1.standingEnd, $1.memberSet.stamp)
+            }
             if let best, !best.elects, !side.contains(where: \.election.isLeader) { best.promote() }
         }
     }
@@ -92,7 +107,9 @@ extension SimulatedNode {
         let number = cluster.nextFolder()
         tell("begins again as u\(place).\(number)")
         end()
-        (folder, log, applied, flushed) = (Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15)), EntryLog(), 0, 0)
+        (folder, log, applied, flushed) = (
+            Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15)), EntryLog(), 0, 0
+        )
         (hardStateToCome, stepsToCome, leading, unsyncedSince) = (nil, [], nil, nil)
         (isBootstrapNode, wasRefused) = (false, false)
         join(at: master)

@@ -12,15 +12,25 @@ extension SimulatedNode {
         // Who stands there under this node's id it takes for itself.
         if cluster.breaks(.linksBeforeFounding) { own = memberSet.member(id) ?? own }
         let (begun, actions) = MemberChanges.start(
-            own: own, epoch: leading.epoch, list: folder.list, rules: rules, marker: marker, othersMayElect: folder.othersMayElect)
+            own: own,
+            epoch: leading.epoch,
+            list: folder.list,
+            rules: rules,
+            marker: marker,
+            othersMayElect: folder.othersMayElect
+        )
         return perform(actions, begun)
     }
 
     /// Makes a change, durably. Nil: it is not made, since this node does not lead or its disk fails.
     private func change<Value>(
-        _ make: (inout MemberChanges, MemberChanges.ClusterView) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
+        _ make: (inout MemberChanges, MemberChanges.ClusterView) throws(MembershipRefusal) -> (
+            Value, [MemberChanges.Action]
+        )
     ) throws(MembershipRefusal) -> Value? {
-        guard var next = leading?.changes, let before = facts, perform(next.reviewElectionRules(before), next), let now = facts else { return nil }
+        guard var next = leading?.changes, let before = facts, perform(next.reviewElectionRules(before), next),
+            let now = facts
+        else { return nil }
         let (value, actions) = try make(&next, now)
         return perform(actions, next) ? value : nil
     }
@@ -28,21 +38,29 @@ extension SimulatedNode {
     private var facts: MemberChanges.ClusterView? {
         leading.map {
             var facts: MemberChanges.ClusterView = MemberChanges.ClusterView(
-                rules: rules, quorum: $0.quorum, logEnd: log.position(log.durable), present: Set($0.peers.values.map(\.member.id)),
-                isServing: $0.isServing)
+                rules: rules,
+                quorum: $0.quorum,
+                logEnd: log.position(log.durable),
+                present: Set($0.peers.values.map(\.member.id)),
+                isServing: $0.isServing
+            )
             facts.isConfigurationOnQuorum = isConfigurationOnQuorum
             return facts
         }
     }
 
     private func perform(_ actions: [MemberChanges.Action], _ next: MemberChanges) -> Bool {
-        if next.othersMayElect, !folder.othersMayElect { guard store({ $0.othersMayElect = true }) else { return false } }
+        if next.othersMayElect, !folder.othersMayElect {
+            guard store({ $0.othersMayElect = true }) else { return false }
+        }
         for case .install(let list) in actions {
             guard store(list) else { return false }
             cluster.outcome.configurations += 1
             tell("has the list \(list.memberSet.explanation)")
         }
-        if !next.othersMayElect, folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return false } }
+        if !next.othersMayElect, folder.othersMayElect {
+            guard store({ $0.othersMayElect = false }) else { return false }
+        }
         leading?.changes = next
         for action in actions {
             switch action {
@@ -112,11 +130,15 @@ extension SimulatedNode {
     /// The fault that `MemberChanges` can't have: the next id after the highest of an empty list.
     private func letInUnfounded(_ applicant: JoinRequest, on link: Int) {
         let members = memberSet.members
-        let id = members.first { $0.uuid == applicant.uuid }?.id ?? NodeID(rawValue: (members.map(\.id.rawValue).max() ?? 0) + 1)
+        let id =
+            members.first { $0.uuid == applicant.uuid }?.id
+            ?? NodeID(rawValue: (members.map(\.id.rawValue).max() ?? 0) + 1)
         guard let id, let address = NodeAddress(applicant.address) else { return }
         let member = Member(id: id, uuid: applicant.uuid, address: address, kind: .voter)
         let stamp = MemberSetStamp(epoch: election.epoch, version: memberSet.stamp.version + 1)
-        guard store(MemberList(MemberSet(stamp: stamp, members: members.filter { $0.id != id } + [member]))) else { return }
+        guard store(MemberList(MemberSet(stamp: stamp, members: members.filter { $0.id != id } + [member]))) else {
+            return
+        }
         welcome(member, on: link)
     }
 
@@ -124,7 +146,9 @@ extension SimulatedNode {
 
     /// Has a node vote that holds the log by now, if it does not yet.
     func promote(_ id: NodeID, keepsUp: Bool) {
-        guard keepsUp, memberSet.member(id).flatMap(cluster.node)?.wantsVote != false || cluster.breaks(.nonVoterPromoted) else { return }
+        guard keepsUp,
+            memberSet.member(id).flatMap(cluster.node)?.wantsVote != false || cluster.breaks(.nonVoterPromoted)
+        else { return }
         // Once more where the first answer was to count otherwise.
         for _ in 0..<2 where memberSet.member(id)?.kind == .learner {
             _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
@@ -135,8 +159,12 @@ extension SimulatedNode {
         reviewAcks()
         guard let leading else { return }
         let responsive = leading.peers.filter { nowMs - $0.value.heardMs <= SimulatedCluster.electionTimeoutMs }
-        let candidates = responsive.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(\.value.member.id)
-        if leading.changes?.countsAbandonedLearner(leading.quorum, candidates: Set(candidates)) == true { configureGate() }
+        let candidates = responsive.filter { $0.value.isMatched && cluster.nodes[$0.key].wantsVote }.map(
+            \.value.member.id
+        )
+        if leading.changes?.countsAbandonedLearner(leading.quorum, candidates: Set(candidates)) == true {
+            configureGate()
+        }
     }
 
     func demote(_ id: NodeID) {
@@ -148,7 +176,11 @@ extension SimulatedNode {
     /// Returns whether the master has made the change.
     func setVote(of id: NodeID, to votes: Bool) -> Bool {
         let hadVote: Bool = memberSet.dataVoters.contains(id)
-        guard (try? change { changes, facts throws(MembershipRefusal) in ((), try changes.setVote(of: id, to: votes, facts)) }) != nil else {
+        guard
+            (try? change { changes, facts throws(MembershipRefusal) in
+                ((), try changes.setVote(of: id, to: votes, facts))
+            }) != nil
+        else {
             return false
         }
         if hadVote, !votes { cluster.outcome.demotions += 1 }
@@ -180,7 +212,11 @@ extension SimulatedNode {
         let others = memberSet.members.filter { $0.id != id }.shuffled(using: &cluster.random)
         let stamp = MemberSetStamp(epoch: election.epoch, version: memberSet.stamp.version + 1)
         guard leading != nil,
-            store(folder.list.with(MemberSet(stamp: stamp, members: [ownMember] + others.prefix(cluster.random.number(in: 1..<3)))))
+            store(
+                folder.list.with(
+                    MemberSet(stamp: stamp, members: [ownMember] + others.prefix(cluster.random.number(in: 1..<3)))
+                )
+            )
         else { return }
         _ = beginMembership(marker: .start)
         membersChanged()
@@ -194,7 +230,9 @@ extension SimulatedNode {
             return (counted, counted.count)
         }
         let holders = Set(memberSet.dataVoters).union([id]).sorted()
-        return (holders, leading?.changes?.requiredCopies(rules) ?? rules.requiredCopies(memberSet, voters: holders.count))
+        return (
+            holders, leading?.changes?.requiredCopies(rules) ?? rules.requiredCopies(memberSet, voters: holders.count)
+        )
     }
 
     func configureGate() {
@@ -209,5 +247,8 @@ extension SimulatedNode {
 }
 
 extension MemberSet {
-    var explanation: String { "\(stamp) " + members.map { "\($0.id)=\($0.uuid)\($0.kind == .voter ? "" : " \($0.kind)")" }.joined(separator: ", ") }
+    var explanation: String {
+        "\(stamp) "
+            + members.map { "\($0.id)=\($0.uuid)\($0.kind == .voter ? "" : " \($0.kind)")" }.joined(separator: ", ")
+    }
 }

@@ -1,7 +1,8 @@
 import ClusterModel
 import Consensus
 
-/// A whole cluster in one process: nodes with disks, databases and clocks, a network between them, clients, and what goes wrong.
+/// A whole cluster in one process: nodes with disks, databases and clocks, a network between them, clients, and what
+/// goes wrong.
 ///
 /// All that happens comes out of one queue, all chance out of one seed: the same options give the same run.
 package final class SimulatedCluster {
@@ -80,11 +81,16 @@ package final class SimulatedCluster {
     private func begin(_ voters: Int, _ witness: Int?, learners: Int = 0) {
         let members = (0..<voters + learners).map { place in
             Member(
-                id: NodeID(rawValue: UInt32(place + 1)) ?? .unassigned, uuid: "u\(place)", address: Self.address(place),
-                kind: place == witness ? .witness : place < voters ? .voter : .learner)
+                id: NodeID(rawValue: UInt32(place + 1)) ?? .unassigned,
+                uuid: "u\(place)",
+                address: Self.address(place),
+                kind: place == witness ? .witness : place < voters ? .voter : .learner
+            )
         }
         // In the other scenarios, the nodes have just been upgraded from a release whose lists have no policy.
-        let policy: QuorumPolicy = QuorumPolicy(acks: options.scenario == .sites && !breaks(.acksJudgedAlone) ? [usualAcks] : [])
+        let policy: QuorumPolicy = QuorumPolicy(
+            acks: options.scenario == .sites && !breaks(.acksJudgedAlone) ? [usualAcks] : []
+        )
         let memberSet = MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: members, policy: policy)
         for (place, member) in members.enumerated() {
             add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(memberSet)))
@@ -117,9 +123,12 @@ package final class SimulatedCluster {
         return nodes.indices.contains(place) && nodes[place].folder.uuid == member.uuid ? nodes[place] : nil
     }
 
-    /// How long a link takes to pass the next write: a few take longer than an election timeout, and one of those must come through in calm.
+    /// How long a link takes to pass the next write: a few take longer than an election timeout, and one of those must
+    /// come through in calm.
     func nextPassUs() -> Int {
-        guard weather.hasLargeWrites, isCalm ? calmAcknowledged == 0 && nowUs >= nextLargeUs : largeWrites < 3 && chance(2) else { return 0 }
+        guard weather.hasLargeWrites,
+            isCalm ? calmAcknowledged == 0 && nowUs >= nextLargeUs : largeWrites < 3 && chance(2)
+        else { return 0 }
         largeWrites += 1
         nextLargeUs = nowUs + 10 * Self.electionTimeoutMs * 1000
         return random.number(in: 2..<4) * Self.electionTimeoutMs * 1000
@@ -165,7 +174,9 @@ package final class SimulatedCluster {
         guard checker.violation == nil else { return }
         guard !isAtRest else { return checkLeaderStays() }
         let states = nodes.map { "\($0.name): \($0.explanation)" }.joined(separator: "; ")
-        checker.report("no leader that takes writes within \(timeouts * Self.electionTimeoutMs) ms after the last fault; \(states)")
+        checker.report(
+            "no leader that takes writes within \(timeouts * Self.electionTimeoutMs) ms after the last fault; \(states)"
+        )
     }
 
     /// The preference must not move a master that is where it should be.
@@ -177,12 +188,14 @@ package final class SimulatedCluster {
         if outcome.siteHandovers != handovers { checker.report("a master at rest hands over to another site") }
     }
 
-    /// Somebody serves, has acknowledged a write since the faults ended, and all that were started and not removed are members and have applied what it
-    /// was.
+    /// Somebody serves, has acknowledged a write since the faults ended, and all that were started and not removed are
+    /// members and have applied what it was.
     private var isAtRest: Bool {
         // One that was taken out while it was away may think that it leads still.
         let serving = nodes.filter { $0.isServing && $0.isUp }
-        guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else { return false }
+        guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else {
+            return false
+        }
         guard forced == nil || isReunited(under: leader), followsWishes(leader) else { return false }
         return nodes.allSatisfy { node in
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
@@ -203,9 +216,11 @@ package final class SimulatedCluster {
             if links[link].isOpen { nodes[toLeader ? links[link].leader : links[link].follower].take(event) }
         case .linkLost(let link, let atLeader): nodes[atLeader ? links[link].leader : links[link].follower].take(event)
         case .own(_, let node, let life): if nodes[node].life == life { nodes[node].take(event) }
-        case .restarted(let node, let life): if nodes[node].life == life, nodes[node].isWanted { nodes[node].restarted() }
+        case .restarted(let node, let life):
+            if nodes[node].life == life, nodes[node].isWanted { nodes[node].restarted() }
         case .resumed(let node, let pause): nodes[node].resumed(pause)
-        case .crash(let node, let life): if nodes[node].life == life, !isCalm || nodes[node].isDying { nodes[node].crash() }
+        case .crash(let node, let life):
+            if nodes[node].life == life, !isCalm || nodes[node].isDying { nodes[node].crash() }
         case .client: clientCame()
         case .fault: faultCame()
         case .operatorLooks: operatorLooks()

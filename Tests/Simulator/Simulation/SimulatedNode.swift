@@ -81,7 +81,12 @@ final class SimulatedNode {
         isLame = Int((seed >> 16) % 100) < cluster.weather.lamePercent
         clock = Clock(baseUs: Int(seed % 1_000_000_000), permille: 800 + Int(seed >> 32) % 401)
         election = Election(
-            own: folder.id ?? .unassigned, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: 0)
+            own: folder.id ?? .unassigned,
+            hardState: folder.hardState,
+            electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
+            seed: seed,
+            nowMs: 0
+        )
     }
 
     /// The number it has, or the one it answers with until its master gives it one.
@@ -91,8 +96,14 @@ final class SimulatedNode {
 
     var name: String { "\(id)/\(folder.uuid)" }
     var explanation: String {
-        "\(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") in \(election.epoch),"
-            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(memberSet.explanation)"
+        """
+        \(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") \
+        in \(election.epoch),
+        """
+            + """
+             log \(log.end) durable \(log.durable) applied \
+            \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(memberSet.explanation)
+            """
     }
 
     func tell(_ explanation: @autoclosure () -> String) { cluster.tell("node \(name): \(explanation())") }
@@ -101,19 +112,23 @@ final class SimulatedNode {
     // MARK: Who it is in an election
 
     var rules: ElectionRules { ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks) }
-    /// Whether `replication.acks` is so low that a change of master may lose acknowledged writes, which the checker does not allow.
+    /// Whether `replication.acks` is so low that a change of master may lose acknowledged writes, which the checker
+    /// does not allow.
     var isAsynchronous: Bool { memberSet.voters.count >= 3 && !rules.isElectionSafe(memberSet) }
     var elects: Bool { rules.allowsElections(memberSet) }
 
     /// Nil while its part is not known.
     var standing: VoterState? {
-        let mustLeadAgain: Bool = election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && memberSet.voters == [id]
+        let mustLeadAgain: Bool =
+            election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && memberSet.voters == [id]
         return standing(
             isAsked: nowMs < promotedUntilMs || mustLeadAgain
-                || election.isTransferUnfinished(nowMs: nowMs) && rules.isElectionSafe(memberSet))
+                || election.isTransferUnfinished(nowMs: nowMs) && rules.isElectionSafe(memberSet)
+        )
     }
 
-    /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
+    /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by
+    ///   itself.
     func standing(isAsked: Bool) -> VoterState? {
         if isAsking { return nil }
         if folder.hasYielded { return .yielded(memberSet) }
@@ -122,14 +137,23 @@ final class SimulatedNode {
             let end = max(log.position(log.durable), position)
             return VoterState(logEnd: LogEnd(end), memberSet: memberSet, isElectable: false)
         }
-        if folder.isWitness { return VoterState(logEnd: .start, memberSet: memberSet, isElectable: false, trusted: trusted) }
+        if folder.isWitness {
+            return VoterState(logEnd: .start, memberSet: memberSet, isElectable: false, trusted: trusted)
+        }
         return VoterState(
-            logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), memberSet: memberSet,
-            isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked).isElectable,
-            campaignsLast: !isAsked && defersCampaign, onlyRelaysLog: isManual && !isAsked)
+            logEnd: standingEnd,
+            acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged),
+            memberSet: memberSet,
+            isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked)
+                .isElectable,
+            campaignsLast: !isAsked && defersCampaign,
+            onlyRelaysLog: isManual && !isAsked
+        )
     }
 
-    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? memberSet.dataVoters : folder.inSync?.members ?? [] }
+    private var trusted: [NodeID] {
+        cluster.breaks(.witnessTrustsAll) ? memberSet.dataVoters : folder.inSync?.members ?? []
+    }
 
     // MARK: Events
 
@@ -174,7 +198,8 @@ final class SimulatedNode {
     private func handle(_ event: OwnEvent) {
         switch event {
         case .due: if let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
-        case .voteOverdue(let request, let voter): perform(election.receivedNoReply(to: request, from: voter, nowMs: nowMs))
+        case .voteOverdue(let request, let voter):
+            perform(election.receivedNoReply(to: request, from: voter, nowMs: nowMs))
         case .heartbeat:
             configure()
             heartbeat()

@@ -26,7 +26,8 @@ package struct SimulationOutcome: Sendable {
     package var configurations = 0
     /// How often a disk lost what it had confirmed.
     package var losses = 0
-    /// How often a forced master gave way, a master gave way to a forced one, and a node was elected only to hand its log over.
+    /// How often a forced master gave way, a master gave way to a forced one, and a node was elected only to hand its
+    /// log over.
     package var forcedSideLosses: Int = 0, forcedSideWins: Int = 0, relays: Int = 0
 
     package var siteHandovers: Int = 0, demotions: Int = 0, acksChanges: Int = 0

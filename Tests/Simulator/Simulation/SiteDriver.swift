@@ -39,7 +39,9 @@ extension SimulatedCluster {
             guard chance(30) || command(nodes[place], votes: false) else { return }
             layout.nonVoters.insert(place)
         }
-        tell("site \(layout.preferredSite) is preferred, and the places \(layout.nonVoters.sorted()) are to have no vote")
+        tell(
+            "site \(layout.preferredSite) is preferred, and the places \(layout.nonVoters.sorted()) are to have no vote"
+        )
         sites = layout
     }
 
@@ -49,7 +51,9 @@ extension SimulatedCluster {
     }
 
     private func changeAcks() {
-        let acks: CommitAcks = [.slaves(0), .slaves(0), .slaves(1), .slaves(2), .majority, .automatic][random.number(in: 0..<6)]
+        let acks: CommitAcks = [.slaves(0), .slaves(0), .slaves(1), .slaves(2), .majority, .automatic][
+            random.number(in: 0..<6)
+        ]
         let percent: Int = chance(50) ? 100 : 50
         for node in nodes where chance(percent) { node.acks = acks }
         tell("replication.acks is \(nodes.map(\.acks.word))")
@@ -79,7 +83,8 @@ extension SimulatedCluster {
         let policy: QuorumPolicy = leader.memberSet.policy
         guard policy.acks == [usualAcks] || breaks(.acksJudgedAlone) else { return false }
         return voters.map(\.place) == slaves.filter { $0.wantsVote && !policy.nonVoters.contains($0.id) }.map(\.place)
-            && (sites.site(of: leader.place) == sites.preferredSite || !voters.contains { sites.site(of: $0.place) == sites.preferredSite })
+            && (sites.site(of: leader.place) == sites.preferredSite
+                || !voters.contains { sites.site(of: $0.place) == sites.preferredSite })
     }
 }
 
@@ -95,7 +100,8 @@ extension SimulatedNode {
     }
 
     var defersCampaign: Bool {
-        cluster.options.scenario == .sites && siteMap.defersCampaign(of: id, in: memberSet, lastLeader: splitting.lastLeader.id)
+        cluster.options.scenario == .sites
+            && siteMap.defersCampaign(of: id, in: memberSet, lastLeader: splitting.lastLeader.id)
     }
 
     /// With each heartbeat.
@@ -103,12 +109,18 @@ extension SimulatedNode {
         guard cluster.options.scenario == .sites, let leading else { return }
         let peers: [(key: Int, value: Leading.Peer)] = leading.peers.sorted { $0.key < $1.key }
         for (place, peer) in peers where !cluster.nodes[place].wantsVote { demote(peer.member.id) }
-        let current: [NodeID] = peers.filter { $0.value.isMatched && nowMs - $0.value.heardMs < SimulatedCluster.electionTimeoutMs }
-            .map(\.value.member.id).filter(memberSet.dataVoters.contains)
+        let current: [NodeID] = peers.filter {
+            $0.value.isMatched && nowMs - $0.value.heardMs < SimulatedCluster.electionTimeoutMs
+        }
+        .map(\.value.member.id).filter(memberSet.dataVoters.contains)
         let sites: SiteMap = siteMap
         let isAway: Bool = !sites.isPreferred(id) && !cluster.breaks(.preferenceIgnored)
         let isReady: Bool = leading.isServing && leading.successor == nil && !isAsynchronous
-        let target: NodeID? = sitePreference.ticked(current: isReady ? current : [], waitMs: SimulatedCluster.electionTimeoutMs, nowMs: nowMs) {
+        let target: NodeID? = sitePreference.ticked(
+            current: isReady ? current : [],
+            waitMs: SimulatedCluster.electionTimeoutMs,
+            nowMs: nowMs
+        ) {
             isAway && sites.isPreferred($0)
         }
         guard let target else { return }

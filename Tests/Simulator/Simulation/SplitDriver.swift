@@ -16,7 +16,10 @@ struct Splitting {
 extension SimulatedNode {
     var side: SplitSide { SplitSide(own: id, list: folder.list, undone: folder.undone) }
     var isOnForcedSide: Bool { folder.list.split != nil && folder.undone == nil }
-    var mayBeForced: Bool { isUp && !isPaused && !isDying && !isAsking && leading == nil && hardStateToCome == nil && log.durable == log.count }
+    var mayBeForced: Bool {
+        isUp && !isPaused && !isDying && !isAsking && leading == nil && hardStateToCome == nil
+            && log.durable == log.count
+    }
     /// The two sides compare durations, so the model gives them the true time.
     private var trueMs: Int { cluster.nowUs / 1000 }
 
@@ -32,7 +35,11 @@ extension SimulatedNode {
     func promoteByForce(as promoted: WriterID, isFinal: Bool) {
         tell("is promoted by force")
         if isShort { (folder.hasCutOffWrites, folder.acknowledged) = (true, log.end) }
-        guard store(folder.list.forcing(promoted, firstEpochAtRisk: standingEnd.epoch, nowUnixMs: trueMs, isFinal: isFinal)) else { return }
+        guard
+            store(
+                folder.list.forcing(promoted, firstEpochAtRisk: standingEnd.epoch, nowUnixMs: trueMs, isFinal: isFinal)
+            )
+        else { return }
         perform(election.leadByForce(nowMs: nowMs))
     }
 
@@ -40,10 +47,15 @@ extension SimulatedNode {
         guard let split = side.split, let leading else { return nil }
         let history: LogHistory = log.history.ledByWriter(by: leading.server)
         let lastWrite: UInt64? = history.lastClientWrite(
-            in: split, inheritedEnd: log.position(leading.tailCount), unwrittenThrough: folder.unwrittenThrough,
-            lastClientCommit: leading.lastClientCommit)
+            in: split,
+            inheritedEnd: log.position(leading.tailCount),
+            unwrittenThrough: folder.unwrittenThrough,
+            lastClientCommit: leading.lastClientCommit
+        )
         return SplitClaim(
-            epoch: leading.epoch, ageMs: trueMs - split.beganAtUnixMs, lastWrite: cluster.breaks(.forcedSideAlwaysWrote) ? .max : lastWrite,
+            epoch: leading.epoch,
+            ageMs: trueMs - split.beganAtUnixMs,
+            lastWrite: cluster.breaks(.forcedSideAlwaysWrote) ? .max : lastWrite,
             history: history
         ).stated(for: split)
     }
@@ -51,7 +63,9 @@ extension SimulatedNode {
     /// With each heartbeat.
     func reviewSplit() {
         guard cluster.options.scenario == .forced, let leading else { return }
-        if leading.isServing, election.hasMajorityContact(memberSet, nowMs: nowMs) { splitting.tenure.served(in: leading.epoch, nowMs: trueMs) }
+        if leading.isServing, election.hasMajorityContact(memberSet, nowMs: nowMs) {
+            splitting.tenure.served(in: leading.epoch, nowMs: trueMs)
+        }
         // The node's own writes, such as the expiry of transaction IDs.
         if cluster.chance(5) { write(-1) }
         guard let claim else { return }
@@ -59,7 +73,9 @@ extension SimulatedNode {
             guard store({ $0.unwrittenThrough = log.position(applied) }) else { return }
         }
         for member in folder.list.excludedMembers {
-            let isAnswered: Bool = splitting.pending[member.id].map { cluster.nowUs - $0.atUs > SimulatedCluster.electionTimeoutMs * 1000 } ?? true
+            let isAnswered: Bool =
+                splitting.pending[member.id].map { cluster.nowUs - $0.atUs > SimulatedCluster.electionTimeoutMs * 1000 }
+                ?? true
             guard isAnswered, let other = cluster.node(member) else { continue }
             cluster.nextValue += 1
             splitting.pending[member.id] = (cluster.nextValue, claim, cluster.nowUs)
@@ -67,26 +83,40 @@ extension SimulatedNode {
         }
     }
 
-    /// Whether the node has made a write of its own and not stored that yet. After a restart, it must take that write for a client's.
+    /// Whether the node has made a write of its own and not stored that yet. After a restart, it must take that write
+    /// for a client's.
     var hasUnrecordedWrite: Bool {
         log.entries.contains {
-            $0.value < 0 && $0.position.gtid?.epoch ?? .first >= side.split?.firstEpoch ?? .first && $0.position > folder.unwrittenThrough ?? .start
+            $0.value < 0 && $0.position.gtid?.epoch ?? .first >= side.split?.firstEpoch ?? .first
+                && $0.position > folder.unwrittenThrough ?? .start
         }
     }
 
-    private var isWriteRunning: Bool { log.entries[min(leading?.answered ?? 0, log.count)...].contains { $0.value > 0 } }
+    private var isWriteRunning: Bool {
+        log.entries[min(leading?.answered ?? 0, log.count)...].contains { $0.value > 0 }
+    }
 
     private func sendOnce(_ message: Datagram, at place: Int) {
         guard !cluster.chance(cluster.weather.datagramLossPercent) else { return }
         let sender = Sender(place: self.place, id: id, uuid: folder.uuid)
-        cluster.put(.datagram(message, from: sender, to: place), inUs: cluster.random.number(in: cluster.weather.delayUs))
+        cluster.put(
+            .datagram(message, from: sender, to: place),
+            inUs: cluster.random.number(in: cluster.weather.delayUs)
+        )
     }
 
     func answer(_ claim: SplitClaim, _ list: MemberList, number: Int, from sender: Sender) {
-        guard let split = list.split, list.validationError(for: folder.identity) == nil, split.id != folder.undone, !isAsking else { return }
+        guard let split = list.split, list.validationError(for: folder.identity) == nil, split.id != folder.undone,
+            !isAsking
+        else { return }
         var verdict: SplitVerdict = claim.epoch >= election.epoch ? .join : .outbid
         if folder.list.split?.id != split.id {
-            let node = ExcludedNode(epoch: election.epoch, history: log.history, role: role, electionTimeoutMs: SimulatedCluster.electionTimeoutMs)
+            let node = ExcludedNode(
+                epoch: election.epoch,
+                history: log.history,
+                role: role,
+                electionTimeoutMs: SimulatedCluster.electionTimeoutMs
+            )
             verdict = cluster.breaks(.forcedSideAlwaysYields) && isServing ? .yield : node.decide(claim, split, list)
             if verdict == .join {
                 guard giveWay(to: sender, list, losesWrites: node.hasWrites(missingFrom: claim, split)) else { return }
@@ -97,16 +127,24 @@ extension SimulatedNode {
     }
 
     private var role: ExcludedNode.Role {
-        guard let leading else { return .follower(leader: splitting.lastLeader.id, silentMs: nowMs - splitting.lastLeader.atMs) }
-        let servedMs: Int? = leading.isServing && !cluster.breaks(.tenureForgotten) ? splitting.tenure.servedMs(nowMs: trueMs) : nil
+        guard let leading else {
+            return .follower(leader: splitting.lastLeader.id, silentMs: nowMs - splitting.lastLeader.atMs)
+        }
+        let servedMs: Int? =
+            leading.isServing && !cluster.breaks(.tenureForgotten) ? splitting.tenure.servedMs(nowMs: trueMs) : nil
         return .leader(
             ExcludedNode.Leader(
-                isWorking: leading.isServing && election.hasMajorityContact(memberSet, nowMs: nowMs), servedMs: servedMs,
-                lastClientCommit: leading.lastClientCommit))
+                isWorking: leading.isServing && election.hasMajorityContact(memberSet, nowMs: nowMs),
+                servedMs: servedMs,
+                lastClientCommit: leading.lastClientCommit
+            )
+        )
     }
 
     func carryOut(_ verdict: SplitVerdict, _ epoch: Epoch, _ list: MemberList, number: Int, of sender: Sender) {
-        guard let pending = splitting.pending[sender.id], pending.number == number, let claim, claim.epoch == pending.claim.epoch else { return }
+        guard let pending = splitting.pending[sender.id], pending.number == number, let claim,
+            claim.epoch == pending.claim.epoch
+        else { return }
         splitting.pending[sender.id] = nil
         switch verdict {
         case .wait, .keepsWrites: break
@@ -114,15 +152,20 @@ extension SimulatedNode {
         case .outbid: perform(election.outbid(epoch, nowMs: nowMs))
         case .yield: if folder.list.mayYield { giveWay(to: sender, list, losesWrites: true) }
         case .yieldIfUnwritten:
-            if folder.list.mayYield, claim.lastWrite == pending.claim.lastWrite, !isWriteRunning { giveWay(to: sender, list, losesWrites: false) }
+            if folder.list.mayYield, claim.lastWrite == pending.claim.lastWrite, !isWriteRunning {
+                giveWay(to: sender, list, losesWrites: false)
+            }
         }
     }
 
     @discardableResult func giveWay(to winner: Sender, _ list: MemberList, losesWrites: Bool) -> Bool {
         tell("gives way to \(winner.id)")
         cluster.checkGivingWay(self, to: cluster.nodes[winner.place])
-        let (undone, reports): (WriterID?, Bool) = (side.split?.id ?? folder.undone, losesWrites && !cluster.breaks(.cutOffNotReported))
-        guard store({ ($0.hasYielded, $0.undone, $0.hasCutOffWrites) = (true, undone, $0.hasCutOffWrites || reports) }) else { return false }
+        let (undone, reports): (WriterID?, Bool) = (
+            side.split?.id ?? folder.undone, losesWrites && !cluster.breaks(.cutOffNotReported)
+        )
+        guard store({ ($0.hasYielded, $0.undone, $0.hasCutOffWrites) = (true, undone, $0.hasCutOffWrites || reports) })
+        else { return false }
         let isStored: Bool = list.validationError(for: folder.identity) != nil || store(list)
         perform(election.resign(.othersWentOn(winner.id), nowMs: nowMs))
         return isStored
@@ -131,12 +174,19 @@ extension SimulatedNode {
     /// A snapshot replaces the database of a node that has given way. The model keeps only what both logs have.
     func rebuild(at count: Int) {
         tell("is rebuilt from \(log.position(count))")
-        (applied, flushed, following.limit, splitting.discardsApply) = (min(applied, count), min(flushed, count), ApplyLimit(), isApplying)
+        (applied, flushed, following.limit, splitting.discardsApply) = (
+            min(applied, count), min(flushed, count), ApplyLimit(), isApplying
+        )
     }
 
     func lookAtSplit() {
-        guard folder.hasYielded, following.isMatched, let leader = following.leader, let heartbeat = following.heartbeat,
-            following.splitTail.hasRecovered(leaderEnd: heartbeat.position, epoch: leader.epoch, durable: log.position(log.durable))
+        guard folder.hasYielded, following.isMatched, let leader = following.leader,
+            let heartbeat = following.heartbeat,
+            following.splitTail.hasRecovered(
+                leaderEnd: heartbeat.position,
+                epoch: leader.epoch,
+                durable: log.position(log.durable)
+            )
         else { return }
         _ = store { $0.hasYielded = false }
     }

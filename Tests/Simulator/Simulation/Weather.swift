@@ -32,8 +32,8 @@ struct Weather {
     /// How often a leader dies soon after its election.
     var leaderDiesPercent: Int
     var leaderLivesUs: Range<Int>
-    /// How often a leader dies at a tender moment: its marker is on its own disk only, or its tail on others' but not yet the marker, or
-    /// it has just changed the members.
+    /// How often a leader dies at a tender moment: its marker is on its own disk only, or its tail on others' but not
+    /// yet the marker, or it has just changed the members.
     var spitePercent: Int
     /// How often a node dies while it writes to its folder.
     var diesStoringPercent: Int
@@ -79,7 +79,8 @@ struct Weather {
         if random.number(in: 0..<3) == 0 { beRestless() }
     }
 
-    /// Leaders die one after the other while little of their logs is sent: so entries of several epochs, each on few nodes, contend.
+    /// Leaders die one after the other while little of their logs is sent: so entries of several epochs, each on few
+    /// nodes, contend.
     private mutating func beRestless() {
         isThrottled = true
         batch = 1..<2

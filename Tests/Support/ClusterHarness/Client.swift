@@ -21,10 +21,14 @@ package struct Reply {
     package private(set) var fields: [String: String] = [:]
     package private(set) var error: (code: String, message: String)?
 
-    init(rows: [[String?]] = [], error: (code: String, message: String)? = nil) { (self.rows, self.error) = (rows, error) }
+    init(rows: [[String?]] = [], error: (code: String, message: String)? = nil) {
+        (self.rows, self.error) = (rows, error)
+    }
 
     /// The reply for people.
-    package var explanation: String { error.map { "\($0.code) \($0.message)" } ?? fields["gtid"].map { "OK gtid=\($0)" } ?? "OK" }
+    package var explanation: String {
+        error.map { "\($0.code) \($0.message)" } ?? fields["gtid"].map { "OK gtid=\($0)" } ?? "OK"
+    }
 
     /// Whether the reply is whole.
     fileprivate mutating func take(_ event: ReplyEvent) -> Bool {
@@ -53,7 +57,9 @@ extension Requester {
     /// A request that must succeed.
     @discardableResult package func ok(_ request: String) throws(NoReply) -> Reply {
         let reply = try run(request)
-        if let error = reply.error { throw NoReply(explanation: "\(request.prefix(60)): \(error.code) \(error.message)") }
+        if let error = reply.error {
+            throw NoReply(explanation: "\(request.prefix(60)): \(error.code) \(error.message)")
+        }
         return reply
     }
 }
@@ -91,7 +97,9 @@ package final class Client: Requester {
 
     private static func limit(_ descriptor: Int32, seconds: Int) {
         var limit = timeval(tv_sec: seconds, tv_usec: 0)
-        for option in [SO_RCVTIMEO, SO_SNDTIMEO] { setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size)) }
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
+        }
     }
 
     private static func connect(_ descriptor: Int32, _ address: NodeAddress) -> Bool {
@@ -116,7 +124,8 @@ package final class Client: Requester {
         }
     }
 
-    /// A statement, line breaks and all, and each event of its reply as it comes, until `isOver` says that it was the last.
+    /// A statement, line breaks and all, and each event of its reply as it comes, until `isOver` says that it was the
+    /// last.
     package func run(_ sql: [UInt8], isOver: (ReplyEvent) -> Bool) throws(NoReply) {
         try send(Array(".sql \(sql.count)\n".utf8) + sql + Array("\n".utf8))
         while !isOver(try event()) {}

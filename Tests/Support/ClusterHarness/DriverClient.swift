@@ -1,7 +1,8 @@
 import CMariaDB
 import Glibc
 
-/// One connection by MariaDB's own protocol and client library, as applications have it: changes are prepared once, and run with values.
+/// One connection by MariaDB's own protocol and client library, as applications have it: changes are prepared once, and
+/// run with values.
 package final class DriverClient: Requester {
     /// The node may first wait for the old master, then ask the new one what became of a COMMIT.
     private static let replySecondsMax: UInt32 = 15
@@ -27,7 +28,9 @@ package final class DriverClient: Requester {
     package init(socket: String, _ login: Login) throws(NoReply) {
         guard let mysql = mysql_init(nil) else { throw NoReply(explanation: "no memory for a driver") }
         self.mysql = mysql
-        for option in [MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT] { _ = ddb_option_uint(mysql, option, Self.replySecondsMax) }
+        for option in [MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT] {
+            _ = ddb_option_uint(mysql, option, Self.replySecondsMax)
+        }
         _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_ENFORCE, login.usesTLS ? 1 : 0)
         // OpenSSL writes to the socket itself, whose node may have been killed.
         signal(SIGPIPE, SIG_IGN)
@@ -43,7 +46,8 @@ package final class DriverClient: Requester {
 
     package func run(_ request: String) throws(NoReply) -> Reply {
         let (sql, values) = Self.split(request)
-        return values.isEmpty || ["SELECT", ".", "CREATE"].contains(where: request.hasPrefix) || request.contains("seq_")
+        return values.isEmpty || ["SELECT", ".", "CREATE"].contains(where: request.hasPrefix)
+            || request.contains("seq_")
             ? try query(request) : try execute(sql, values)
     }
 
@@ -66,13 +70,17 @@ package final class DriverClient: Requester {
     }
 
     private func query(_ sql: String) throws(NoReply) -> Reply {
-        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0 else { return try failed(mysql_errno(mysql), mysql_error(mysql)) }
+        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0 else {
+            return try failed(mysql_errno(mysql), mysql_error(mysql))
+        }
         guard let result = mysql_store_result(mysql) else {
             return mysql_errno(mysql) == 0 ? Reply() : try failed(mysql_errno(mysql), mysql_error(mysql))
         }
         defer { mysql_free_result(result) }
         var rows: [[String?]] = []
-        while let row = mysql_fetch_row(result) { rows.append((0..<Int(mysql_num_fields(result))).map { row[$0].map { String(cString: $0) } }) }
+        while let row = mysql_fetch_row(result) {
+            rows.append((0..<Int(mysql_num_fields(result))).map { row[$0].map { String(cString: $0) } })
+        }
         return Reply(rows: rows)
     }
 

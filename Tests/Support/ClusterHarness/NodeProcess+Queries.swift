@@ -11,8 +11,23 @@ extension NodeProcess {
     }
 
     /// Creates node `number` of a cluster whose first node is the master, with an empty data directory.
-    package convenience init(_ number: Int, at address: NodeAddress, in work: String, ddbnode: String, through command: [String]) throws(Failure) {
-        try self.init(name: "node\(number)", number: number, at: address, in: work, binary: ddbnode, role: "master", master: nil, settings: [:])
+    package convenience init(
+        _ number: Int,
+        at address: NodeAddress,
+        in work: String,
+        ddbnode: String,
+        through command: [String]
+    ) throws(Failure) {
+        try self.init(
+            name: "node\(number)",
+            number: number,
+            at: address,
+            in: work,
+            binary: ddbnode,
+            role: "master",
+            master: nil,
+            settings: [:]
+        )
         through = command
         try Files.makeDirectory(data)
     }
@@ -27,7 +42,9 @@ extension NodeProcess {
 
     /// Returns nil if the request fails.
     package func ask(_ request: String, secondsMax: Int = 2) -> Reply? {
-        guard let client = try? Client(address, secondsMax: secondsMax), let reply = try? client.run(request), reply.error == nil else { return nil }
+        guard let client = try? Client(address, secondsMax: secondsMax), let reply = try? client.run(request),
+            reply.error == nil
+        else { return nil }
         return reply
     }
 
@@ -35,7 +52,9 @@ extension NodeProcess {
     package var health: String? { statusField("health") }
 
     package var standing: Standing? {
-        guard let fields = ask(".role")?.fields, let epoch = Int(fields["epoch"] ?? ""), let id = Int(fields["node"] ?? "") else { return nil }
+        guard let fields = ask(".role")?.fields, let epoch = Int(fields["epoch"] ?? ""),
+            let id = Int(fields["node"] ?? "")
+        else { return nil }
         return Standing(id: id, isMaster: fields["role"] == "master", epoch: epoch, master: fields["master"] ?? "-")
     }
 }
@@ -49,7 +68,8 @@ extension [NodeProcess] {
         }
         let problem = try wait(milliseconds: 90_000) {
             if let end = lazy.compactMap(\.end).first { return end }
-            let working = first?.ask(".nodes")?.rows.count { $0.count > 3 && MemberState(name: $0[3] ?? "").isWorking } ?? 0
+            let working =
+                first?.ask(".nodes")?.rows.count { $0.count > 3 && MemberState(name: $0[3] ?? "").isWorking } ?? 0
             guard working == count else { return "the master knows \(working) working nodes" }
             return first { $0.ask("SELECT 1") == nil }.map { "\($0.name) does not serve" }
         }

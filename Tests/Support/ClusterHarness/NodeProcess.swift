@@ -1,8 +1,8 @@
 package import ClusterModel
 package import Glibc
 
-/// One ddbnode process with its configuration, log and data directory. The cluster tests, the fault campaign and the server suite all
-/// start their nodes through it.
+/// One ddbnode process with its configuration, log and data directory. The cluster tests, the fault campaign and the
+/// server suite all start their nodes through it.
 package final class NodeProcess {
     package let name: String
     /// The node's number in its harness. It is also its ID, unless the node joined again.
@@ -27,7 +27,13 @@ package final class NodeProcess {
 
     /// - Parameter master: the node that a slave or a witness joins.
     package init(
-        name: String, number: Int = 0, at address: NodeAddress, in root: String, binary: String, role: String, master: NodeAddress?,
+        name: String,
+        number: Int = 0,
+        at address: NodeAddress,
+        in root: String,
+        binary: String,
+        role: String,
+        master: NodeAddress?,
         settings: [String: String]
     ) throws(Failure) {
         (self.name, self.number, self.address, program, self.settings) = (name, number, address, binary, settings)
@@ -44,8 +50,11 @@ package final class NodeProcess {
     package var driverSocket: String { home + "/sql" }
 
     package func writeConfiguration() throws(Failure) {
-        // Without a reason the node opens no further port, because that might belong to another node that is stopped for a moment.
-        var all = ["role": "\"\(role)\"", "listen": "\"\(address)\"", "data": "\"\(data)\"", "http": #"{"listen": "off"}"#]
+        // Without a reason the node opens no further port, because that might belong to another node that is stopped
+        // for a moment.
+        var all = [
+            "role": "\"\(role)\"", "listen": "\"\(address)\"", "data": "\"\(data)\"", "http": #"{"listen": "off"}"#,
+        ]
         all["master"] = master.map { "\"\($0)\"" }
         if role != "witness" { all["mysql"] = #"{"listen": "off", "socket": "\#(driverSocket)"}"# }
         let members = all.merging(settings) { $1 }.sorted { $0.key < $1.key }.map { "\"\($0.key)\": \($0.value)" }
@@ -58,7 +67,9 @@ package final class NodeProcess {
     package func launch(_ arguments: [String] = []) throws(Failure) {
         try writeConfiguration()
         exitCode = nil
-        let command = ["/usr/bin/env", "HOME=\(userHome)"] + through + [program, "--config", configuration, "--no-console"] + arguments
+        let command =
+            ["/usr/bin/env", "HOME=\(userHome)"] + through + [program, "--config", configuration, "--no-console"]
+            + arguments
         pid = try Processes.start(command, in: home, log: output ?? log)
     }
 
@@ -90,7 +101,9 @@ package final class NodeProcess {
     // MARK: Its database
 
     /// The ID in the database's PID file, which a crash leaves behind.
-    package var databasePID: pid_t? { Files.text(data + "/mariadb/mariadb.pid").flatMap { pid_t($0.filter(\.isNumber)) } }
+    package var databasePID: pid_t? {
+        Files.text(data + "/mariadb/mariadb.pid").flatMap { pid_t($0.filter(\.isNumber)) }
+    }
     private var runningDatabase: pid_t? { databasePID.flatMap { Processes.isRunning($0, with: data) ? $0 : nil } }
 
     /// Returns the ID of the signalled process, or nil if no database runs.

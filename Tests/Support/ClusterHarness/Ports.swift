@@ -7,7 +7,8 @@ package enum Ports {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw .ofCall("socket") }
         defer { close(descriptor) }
-        // From below the range that the kernel gives to those who connect, who could take it while its node is down; and below the cluster tests'.
+        // From below the range that the kernel gives to those who connect, who could take it while its node is down;
+        // and below the cluster tests'.
         for _ in 0..<1000 {
             let port = UInt16.random(in: 15100...19800)
             var address = sockaddr_in()
@@ -15,7 +16,9 @@ package enum Ports {
             address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
             address.sin_port = port.bigEndian
             let isFree = withUnsafePointer(to: &address) { pointer in
-                pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0 }
+                pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                    bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
+                }
             }
             if isFree { return port }
         }

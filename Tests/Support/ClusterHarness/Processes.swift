@@ -25,7 +25,9 @@ package enum Processes {
     }
 
     /// Runs a program to its end; its exit code, or the negated signal. After the time it is killed.
-    package static func run(_ arguments: [String], log: String, within milliseconds: Int = 10_000) throws(Failure) -> Int32 {
+    package static func run(_ arguments: [String], log: String, within milliseconds: Int = 10_000) throws(Failure)
+        -> Int32
+    {
         let pid = try start(arguments, in: "/", log: log)
         let untilMs = Clock.nowMs + milliseconds
         while true {
@@ -43,7 +45,9 @@ package enum Processes {
     }
 
     /// Whether the process is there and has this word in its command line, so that it is the one that is meant.
-    package static func isRunning(_ pid: Int32, with word: String) -> Bool { Files.text("/proc/\(pid)/cmdline")?.contains(word) ?? false }
+    package static func isRunning(_ pid: Int32, with word: String) -> Bool {
+        Files.text("/proc/\(pid)/cmdline")?.contains(word) ?? false
+    }
 }
 
 /// Files, as whole texts.
@@ -73,7 +77,11 @@ package enum Files {
         defer { closedir(folder) }
         var names: [String] = []
         while let entry = readdir(folder) {
-            names.append(withUnsafePointer(to: &entry.pointee.d_name) { String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self)) })
+            names.append(
+                withUnsafePointer(to: &entry.pointee.d_name) {
+                    String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
+                }
+            )
         }
         return names.filter { $0 != "." && $0 != ".." }
     }

@@ -2,7 +2,8 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// A thread that lives as long as the process. The kernel kills a child when the thread that started it ends, so this one starts them all.
+/// A thread that lives as long as the process. The kernel kills a child when the thread that started it ends, so this
+/// one starts them all.
 final class SpawningThread: Sendable {
     private let work = Mutex<(@Sendable () -> Void)?>(nil)
     private let given = DispatchSemaphore(value: 0)
@@ -11,7 +12,8 @@ final class SpawningThread: Sendable {
     init() {
         var thread = pthread_t()
         let code = pthread_create(
-            &thread, nil,
+            &thread,
+            nil,
             { argument in
                 guard let argument else { return nil }
                 let this = Unmanaged<SpawningThread>.fromOpaque(argument).takeRetainedValue()
@@ -22,7 +24,9 @@ final class SpawningThread: Sendable {
                         return work
                     }?()
                 }
-            }, Unmanaged.passRetained(self).toOpaque())
+            },
+            Unmanaged.passRetained(self).toOpaque()
+        )
         precondition(code == 0, "no thread to start servers from")
     }
 

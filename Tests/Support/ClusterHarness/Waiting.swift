@@ -35,7 +35,8 @@ package enum Clock {
         gmtime_r(&seconds, &parts)
         strftime(&text, text.count, "%Y-%m-%dT%H:%M:%S", &parts)
         let milliseconds = String(ms % 1000 + 1000).dropFirst()
-        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self) + ".\(milliseconds)Z"
+        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+            + ".\(milliseconds)Z"
     }
 
     package static var nowMs: Int {

@@ -5,10 +5,13 @@ package struct WorkFolder {
     package let path: String
     package let isKept: Bool
 
-    /// - Parameter wanted: a directory that must not exist or be empty, and stays; nil: one of its own in `$TMPDIR` or /tmp.
+    /// - Parameter wanted: a directory that must not exist or be empty, and stays; nil: one of its own in `$TMPDIR` or
+    ///   /tmp.
     package init(_ name: String, keep wanted: String?) throws(Failure) {
         if let wanted {
-            guard mkdir(wanted, 0o700) == 0 || rmdir(wanted) == 0 && mkdir(wanted, 0o700) == 0 else { throw .ofCall("--keep: mkdir \(wanted)") }
+            guard mkdir(wanted, 0o700) == 0 || rmdir(wanted) == 0 && mkdir(wanted, 0o700) == 0 else {
+                throw .ofCall("--keep: mkdir \(wanted)")
+            }
             path = absolute(wanted)
         } else {
             let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"

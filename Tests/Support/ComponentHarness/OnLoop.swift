@@ -45,7 +45,9 @@ package struct Overdue: Error, CustomStringConvertible {
 }
 
 @LoopActor private func answered<T>(
-    _ what: String, within seconds: Double, _ start: @escaping @LoopActor (EventLoop, Once<T>) throws -> Void
+    _ what: String,
+    within seconds: Double,
+    _ start: @escaping @LoopActor (EventLoop, Once<T>) throws -> Void
 ) async throws -> T {
     let held = Held<Once<T>?>(nil)
     await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
@@ -54,7 +56,9 @@ package struct Overdue: Error, CustomStringConvertible {
             held.value = once
             do {
                 let loop = try testLoop()
-                let timer = loop.after(milliseconds: Int(seconds * 1000)) { once.resume(.failure(Overdue(what: what, seconds: seconds))) }
+                let timer = loop.after(milliseconds: Int(seconds * 1000)) {
+                    once.resume(.failure(Overdue(what: what, seconds: seconds)))
+                }
                 once.cancelTimer = { loop.cancel(timer) }
                 try start(loop, once)
             } catch {
@@ -70,7 +74,8 @@ package struct Overdue: Error, CustomStringConvertible {
 ///
 /// Whoever calls back a second time is not heard.
 @LoopActor package func answer<T>(
-    _ what: String = "the answer", within seconds: Double = 30,
+    _ what: String = "the answer",
+    within seconds: Double = 30,
     _ start: @escaping @LoopActor (EventLoop, @escaping @LoopActor (T) -> Void) throws -> Void
 ) async throws -> T {
     try await answered(what, within: seconds) { loop, once in try start(loop) { once.resume(.success($0)) } }
@@ -78,14 +83,20 @@ package struct Overdue: Error, CustomStringConvertible {
 
 /// Looks on the loop every few milliseconds until `look` gives something; throws `Overdue` after `seconds`.
 @discardableResult
-@LoopActor package func until<T>(_ what: String, within seconds: Double = 30, _ look: @escaping @LoopActor () -> T?) async throws -> T {
+@LoopActor package func until<T>(_ what: String, within seconds: Double = 30, _ look: @escaping @LoopActor () -> T?)
+    async throws -> T
+{
     try await answer(what, within: seconds) { loop, done in
         Polling(loop, endMs: EventLoop.nowMs() + Int(seconds * 1000), look, done).poll()
     }
 }
 
 /// Waits until a condition holds.
-@LoopActor package func until(_ what: String, within seconds: Double = 30, holds condition: @escaping @LoopActor () -> Bool) async throws {
+@LoopActor package func until(
+    _ what: String,
+    within seconds: Double = 30,
+    holds condition: @escaping @LoopActor () -> Bool
+) async throws {
     _ = try await answer(what, within: seconds) { loop, done in
         Polling(loop, endMs: EventLoop.nowMs() + Int(seconds * 1000), { condition() ? true : nil }, done).poll()
     }
@@ -97,7 +108,8 @@ package struct Overdue: Error, CustomStringConvertible {
     private let look: @LoopActor () -> T?
     private let done: @LoopActor (T) -> Void
 
-    init(_ loop: EventLoop, endMs: Int, _ look: @escaping @LoopActor () -> T?, _ done: @escaping @LoopActor (T) -> Void) {
+    init(_ loop: EventLoop, endMs: Int, _ look: @escaping @LoopActor () -> T?, _ done: @escaping @LoopActor (T) -> Void)
+    {
         self.loop = loop
         self.endMs = endMs
         self.look = look

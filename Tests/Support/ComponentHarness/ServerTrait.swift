@@ -4,7 +4,11 @@ package import Testing
 package struct ServerTrait: SuiteTrait, TestScoping {
     package let isRecursive = false
 
-    package func provideScope(for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void) async throws {
+    package func provideScope(
+        for test: Test,
+        testCase: Test.Case?,
+        performing function: @Sendable () async throws -> Void
+    ) async throws {
         try await withServer { server in
             try await TestServer.$shared.withValue(server) { try await function() }
         }

@@ -21,7 +21,11 @@ import NodeLogging
     /// - Parameters:
     ///   - members: the cluster's nodes, this one among them.
     ///   - server: the node's database, as an external one; nil: it is down.
-    package static func make(_ members: [UInt32], on server: TestServer? = nil, _ change: (inout NodeSettings) -> Void = { _ in }) async throws
+    package static func make(
+        _ members: [UInt32],
+        on server: TestServer? = nil,
+        _ change: (inout NodeSettings) -> Void = { _ in }
+    ) async throws
         -> TestContext
     {
         var settings = NodeSettings(role: .master)
@@ -37,7 +41,12 @@ import NodeLogging
         let folder = try TestDirectory()
         let log = NodeLog(level: .critical, json: false)
         let made = try await onLoop { loop in
-            let directory = try NodeDirectory.open(folder.path, role: kept.role, id: kept.id, cluster: kept.cluster.name)
+            let directory = try NodeDirectory.open(
+                folder.path,
+                role: kept.role,
+                id: kept.id,
+                cluster: kept.cluster.name
+            )
             let context = try NodeContext(loop, kept, directory, address: "127.0.0.1:1", log: log)
             let list = members.compactMap { number -> Member? in
                 guard let id = NodeID(rawValue: number) else { return nil }
@@ -45,13 +54,17 @@ import NodeLogging
                 // Nobody listens there.
                 return Member(id: id, uuid: uuid, address: NodeAddress(host: "127.0.0.1", port: 1), kind: .voter)
             }
-            try context.membership.install(MemberList(MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: list)))
+            try context.membership.install(
+                MemberList(MemberSet(stamp: MemberSetStamp(epoch: .first, version: 1), members: list))
+            )
             return TestContext(context, folder)
         }
         guard server != nil else { return made }
         let context = made.context
         _ = try await answer("the database") { (loop, done: @escaping @LoopActor (Bool) -> Void) in
-            let database = try DatabaseServer(loop, kept, directory: context.directory.path, log: log) { if case .up = $0 { done(true) } }
+            let database = try DatabaseServer(loop, kept, directory: context.directory.path, log: log) {
+                if case .up = $0 { done(true) }
+            }
             context.database.server = database
             database.start(DatabaseServer.StartParameters(role: .master, serverID: 1))
         }

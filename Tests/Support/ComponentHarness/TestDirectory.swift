@@ -11,8 +11,12 @@ package final class TestDirectory: Sendable {
     /// It is removed with this object, or when the process ends.
     package init(removedAtExit: Bool = false) throws {
         var template = Array("\(Self.parent)/ddbnode-test-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw TestServer.Failure(explanation: "mkdtemp: \(String(cString: strerror(errno)))") }
-        path = template.withUnsafeBufferPointer { String(decoding: $0.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self) }
+        guard mkdtemp(&template) != nil else {
+            throw TestServer.Failure(explanation: "mkdtemp: \(String(cString: strerror(errno)))")
+        }
+        path = template.withUnsafeBufferPointer {
+            String(decoding: $0.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        }
         isLeftToExit = removedAtExit
         guard removedAtExit else { return }
         let isFirst = Self.leftToExit.withLock { paths in
@@ -20,7 +24,9 @@ package final class TestDirectory: Sendable {
             return paths.count == 1
         }
         if isFirst {
-            atexit { for path in TestDirectory.leftToExit.withLock({ $0 }) { _ = ProcessFacts.shell("rm -rf '\(path)'") } }
+            atexit {
+                for path in TestDirectory.leftToExit.withLock({ $0 }) { _ = ProcessFacts.shell("rm -rf '\(path)'") }
+            }
         }
     }
 

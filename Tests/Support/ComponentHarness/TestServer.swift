@@ -6,7 +6,8 @@ package import MariaDBConnector
 package import MariaDBServer
 import Synchronization
 
-/// A mariadbd of a test's own, in a directory of its own; it is started again when it is killed, and both are gone after `stop()`.
+/// A mariadbd of a test's own, in a directory of its own; it is started again when it is killed, and both are gone
+/// after `stop()`.
 package final class TestServer: Sendable {
     package static let account = DatabaseAccount(user: "test", password: "it's \\ \"secret\"")
     /// Another account, which may only read.
@@ -32,8 +33,11 @@ package final class TestServer: Sendable {
         server.start()
     }
 
-    /// Starts a server on a copy of files that are made once a process; it has an empty database `test` and an empty binlog.
-    package static func start(_ role: Role = .master, id: UInt32 = 1, extra: [ServerSetting] = []) async throws -> TestServer {
+    /// Starts a server on a copy of files that are made once a process; it has an empty database `test` and an empty
+    /// binlog.
+    package static func start(_ role: Role = .master, id: UInt32 = 1, extra: [ServerSetting] = []) async throws
+        -> TestServer
+    {
         let directory = try TestDirectory()
         let template = try await Template.shared.path()
         let copied = ProcessFacts.shell("cp -a '\(template)/mariadb' '\(directory.path)/mariadb'")
@@ -50,10 +54,15 @@ package final class TestServer: Sendable {
         await server.stop(keepingFiles: true)
     }
 
-    private static func options(_ path: String, _ role: Role, _ id: UInt32, _ extra: [ServerSetting]) -> PrivateServerOptions {
+    private static func options(_ path: String, _ role: Role, _ id: UInt32, _ extra: [ServerSetting])
+        -> PrivateServerOptions
+    {
         var options = PrivateServerOptions(directory: path, serverID: id, role: role)
         options.operatorSettings =
-            [ServerSetting(name: "innodb-buffer-pool-size", value: "32M"), ServerSetting(name: "log-slave-updates", value: "1")] + extra
+            [
+                ServerSetting(name: "innodb-buffer-pool-size", value: "32M"),
+                ServerSetting(name: "log-slave-updates", value: "1"),
+            ] + extra
         options.accounts = [
             ServerAccount(name: account.user, password: account.password, privileges: ["ALL ON *.*"]),
             ServerAccount(name: reader.user, password: reader.password, privileges: ["SELECT ON *.*"]),
@@ -67,7 +76,9 @@ package final class TestServer: Sendable {
     @discardableResult
     package func ready(_ number: Int = 1) async throws -> RunningServer {
         try await until("mariadbd") { [events] in
-            let ready = events.list.withLock { $0 }.compactMap { if case .ready(let running) = $0 { running } else { nil } }
+            let ready = events.list.withLock { $0 }.compactMap {
+                if case .ready(let running) = $0 { running } else { nil }
+            }
             return ready.count >= number ? ready[number - 1] : nil
         }
     }
@@ -81,7 +92,9 @@ package final class TestServer: Sendable {
     package var dataDirectory: String { directory.path + "/mariadb" }
 
     /// As `account`, over the socket.
-    package func target(_ account: DatabaseAccount = TestServer.account, setup: [String] = [], multi: Bool = false) -> DatabaseTarget {
+    package func target(_ account: DatabaseAccount = TestServer.account, setup: [String] = [], multi: Bool = false)
+        -> DatabaseTarget
+    {
         DatabaseTarget(endpoint: .socket(socket), account: account, setup: setup, multiStatements: multi)
     }
 
@@ -94,7 +107,8 @@ package final class TestServer: Sendable {
     @discardableResult
     package func sql(_ text: String) async throws -> SmallResult {
         let target = target(multi: true)
-        let result: Result<SmallResult, DatabaseError> = try await answer("the reply to \(text.prefix(60))", within: 60) { loop, done in
+        let result: Result<SmallResult, DatabaseError> = try await answer("the reply to \(text.prefix(60))", within: 60)
+        { loop, done in
             MariaDBConnection.open(loop, target) { opened in
                 switch opened {
                 case .failure(let error): done(.failure(error))
@@ -132,7 +146,11 @@ package final class TestServer: Sendable {
 
     private func stop(keepingFiles: Bool) async {
         server.stop()
-        try? await until("the server's end", within: 60, holds: { [events] in events.list.withLock { $0 }.last == .stopped })
+        try? await until(
+            "the server's end",
+            within: 60,
+            holds: { [events] in events.list.withLock { $0 }.last == .stopped }
+        )
         if !keepingFiles { directory.remove() }
     }
 
@@ -144,7 +162,10 @@ package final class TestServer: Sendable {
 
 /// Starts a server, hands it over and stops it.
 nonisolated(nonsending) package func withServer(
-    _ role: Role = .master, id: UInt32 = 1, extra: [ServerSetting] = [], _ body: nonisolated(nonsending) (TestServer) async throws -> Void
+    _ role: Role = .master,
+    id: UInt32 = 1,
+    extra: [ServerSetting] = [],
+    _ body: nonisolated(nonsending) (TestServer) async throws -> Void
 ) async throws {
     let server = try await TestServer.start(role, id: id, extra: extra)
     do {

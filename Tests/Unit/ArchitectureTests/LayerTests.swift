@@ -3,20 +3,27 @@ import Foundation
 import LocalDatabase
 import Testing
 
-/// The layer rules are the dependency lists in `Package.swift`. The compiler also accepts indirect dependencies, so they are checked here.
+/// The layer rules are the dependency lists in `Package.swift`. The compiler also accepts indirect dependencies, so
+/// they are checked here.
 @Suite struct LayerTests {
     private static let system: Set<String> = ["Dispatch", "Glibc", "Synchronization"]
 
     @Test func `every source file belongs to a module`() {
         let known = Set(Module.shipped.flatMap(\.files).map(\.path))
         #expect(known.count > 400)
-        #expect(swiftFiles(under: "Sources").map(\.path).filter { !known.contains($0) } == ["Sources/Node/BuildCommit/BuildCommit.swift"])
+        #expect(
+            swiftFiles(under: "Sources").map(\.path).filter { !known.contains($0) } == [
+                "Sources/Node/BuildCommit/BuildCommit.swift"
+            ]
+        )
     }
 
     @Test func `a module imports exactly its declared dependencies`() {
         for module in Module.all where module.kind != "tests" {
             let imports = Set(module.files.flatMap(\.imports)).subtracting(module.kind == "pure" ? [] : Self.system)
-            let frameworks: Set<String> = module.name == "JSONCoding" ? ["FoundationEssentials"] : module.isShipped ? [] : ["Foundation", "Testing"]
+            let frameworks: Set<String> =
+                module.name == "JSONCoding"
+                ? ["FoundationEssentials"] : module.isShipped ? [] : ["Foundation", "Testing"]
             #expect(imports.subtracting(frameworks) == module.dependencies, "\(module.name)")
         }
     }
@@ -27,15 +34,19 @@ import Testing
     }
 
     @Test func `administration SQL stays in LocalDatabase`() {
-        let statement = /"(SET (GLOBAL|SESSION)(?!")|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/
-        // Sessions run their clients' SQL, the console is a client, and a consistency check reads tables over a connection of its own.
+        let statement =
+            /"(SET (GLOBAL|SESSION)(?!")|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/
+        // Sessions run their clients' SQL, the console is a client, and a consistency check reads tables over a
+        // connection of its own.
         let exempt = [
-            "Sources/MariaDB/", "Sources/Sessions/", "Sources/Protocols/", "Sources/Control/ConsistencyCheck", "Sources/Control/TableChecksums",
-            "Sources/Control/Console",
+            "Sources/MariaDB/", "Sources/Sessions/", "Sources/Protocols/", "Sources/Control/ConsistencyCheck",
+            "Sources/Control/TableChecksums", "Sources/Control/Console",
         ]
         for module in Module.shipped where !exempt.contains(where: module.path.hasPrefix) {
             for file in module.files {
-                let found = file.lines.filter { $0.contains(".control.quer") || $0.contains("\"") && $0.contains(statement) }
+                let found = file.lines.filter {
+                    $0.contains(".control.quer") || $0.contains("\"") && $0.contains(statement)
+                }
                 #expect(found.isEmpty, "\(file.path)")
             }
         }
@@ -60,7 +71,9 @@ import Testing
 
     @Test func `quotes are not escaped by character, which misses a quote next to a combining mark`() {
         let banned = ["`", "'", #"\""#, #"\\"#].map { "replacing(\"\($0)\"" }
-        for file in Module.shipped.flatMap(\.files) { #expect(!banned.contains(where: file.text.contains), "\(file.path): use Quoting") }
+        for file in Module.shipped.flatMap(\.files) {
+            #expect(!banned.contains(where: file.text.contains), "\(file.path): use Quoting")
+        }
     }
 
     @Test func `the code has no forced unwrapping of errors or casts, no sleep and no unfinished work`() {
@@ -70,14 +83,18 @@ import Testing
         }
     }
 
-    /// Swift wraps such a function in two more thunks at every `withLock`, until a call overflows the stack. A field of a struct is safe.
+    /// Swift wraps such a function in two more thunks at every `withLock`, until a call overflows the stack. A field of
+    /// a struct is safe.
     @Test func `the value of a Mutex is not a bare function`() {
         let files = Module.shipped.flatMap(\.files)
         let aliases = Set(files.flatMap { $0.text.matches(of: /typealias (\w+)[^=\n]*=[^\n]*->/).map(\.1) })
         for file in files {
             for value in file.text.matches(of: /Mutex<([^\[=\n]*)>/).map(\.1) {
                 let names = value.split { !$0.isLetter }
-                #expect(!value.contains("->") && aliases.isDisjoint(with: names), "\(file.path): keep \(value) in a struct")
+                #expect(
+                    !value.contains("->") && aliases.isDisjoint(with: names),
+                    "\(file.path): keep \(value) in a struct"
+                )
             }
         }
     }
@@ -85,8 +102,11 @@ import Testing
     @Test func `the node's role is never cast down`() {
         for file in Module.shipped.flatMap(\.files) {
             #expect(
-                !file.lines.contains { $0.contains("Role") && $0.contains(/\b(as\??|is) (any )?(Master|Slave|Witness|Following)Role\b/) },
-                "\(file.path)")
+                !file.lines.contains {
+                    $0.contains("Role") && $0.contains(/\b(as\??|is) (any )?(Master|Slave|Witness|Following)Role\b/)
+                },
+                "\(file.path)"
+            )
         }
     }
 }

@@ -1,6 +1,7 @@
 import Foundation
 
-let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+    .deletingLastPathComponent()
 
 struct SourceFile {
     /// The path relative to the repository.
@@ -19,7 +20,9 @@ struct SourceFile {
 
     var imports: [String] {
         let pattern = /(?:@\w+ |package |public )*import (\w+)/
-        return lines.compactMap { line in line.contains("import ") ? line.wholeMatch(of: pattern).map { String($0.1) } : nil }
+        return lines.compactMap { line in
+            line.contains("import ") ? line.wholeMatch(of: pattern).map { String($0.1) } : nil
+        }
     }
 
     /// A top-level type or extension. `swift format` puts its first and its last line at the left margin.
@@ -31,7 +34,8 @@ struct SourceFile {
 
     var declarations: [Declaration] {
         // A literal is compiled wherever it is evaluated, so it stays outside the loop.
-        let pattern = /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/
+        let pattern =
+            /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/
         return lines.indices.compactMap { first in
             guard let initial = lines[first].first, initial.isLetter || initial == "@",
                 let match = lines[first].prefixMatch(of: pattern)
@@ -46,7 +50,8 @@ struct SourceFile {
         let (quote, blank) = (UInt8(ascii: "\""), UInt8(ascii: " "))
         var found: Set<Substring> = []
         for line in lines where !line.utf8.drop(while: { $0 == blank }).starts(with: "//".utf8) {
-            for (index, part) in line.utf8.split(separator: quote, omittingEmptySubsequences: false).enumerated() where index.isMultiple(of: 2) {
+            for (index, part) in line.utf8.split(separator: quote, omittingEmptySubsequences: false).enumerated()
+            where index.isMultiple(of: 2) {
                 found.formUnion(part.split { isalnum(Int32($0)) == 0 && $0 != UInt8(ascii: "_") }.map(Substring.init))
             }
         }
@@ -69,7 +74,12 @@ struct Module {
         let manifest = (try? String(contentsOf: root.appending(path: "Package.swift"), encoding: .utf8)) ?? ""
         return manifest.matches(of: /(pure|module|program|tests)\(\s*"([^"]+)",\s*\[([^\]]*)\]/).map { match in
             let names = match.3.matches(of: /"(\w+)"/).map { String($0.1) }
-            return Module(kind: String(match.1), path: String(match.2), dependencies: Set(names), files: swiftFiles(under: String(match.2)))
+            return Module(
+                kind: String(match.1),
+                path: String(match.2),
+                dependencies: Set(names),
+                files: swiftFiles(under: String(match.2))
+            )
         }
     }()
 
@@ -79,6 +89,9 @@ struct Module {
 func swiftFiles(under directory: String) -> [SourceFile] {
     let paths = FileManager.default.subpaths(atPath: root.appending(path: directory).path) ?? []
     return paths.filter { $0.hasSuffix(".swift") }.sorted().map { path in
-        SourceFile(path: "\(directory)/\(path)", text: (try? String(contentsOf: root.appending(path: "\(directory)/\(path)"), encoding: .utf8)) ?? "")
+        SourceFile(
+            path: "\(directory)/\(path)",
+            text: (try? String(contentsOf: root.appending(path: "\(directory)/\(path)"), encoding: .utf8)) ?? ""
+        )
     }
 }

@@ -6,12 +6,18 @@ import Testing
         let files = try #require(Module.shipped.first { $0.name == "SessionRuntime" }).files
         #expect(files.count { $0.text.contains("scope.state.") } > 10)
         for file in files {
-            for line in file.lines where line.contains("scope.") { #expect(!line.contains(assignment), "\(file.path): \(line)") }
+            for line in file.lines where line.contains("scope.") {
+                #expect(!line.contains(assignment), "\(file.path): \(line)")
+            }
         }
     }
 
     @Test func `only ChildProcess starts a process`() {
         let calls: Set<Substring> = ["ddb_spawn", "posix_spawn", "posix_spawnp", "fork", "vfork", "popen"]
-        #expect(Module.shipped.flatMap(\.files).filter { !$0.identifiers.isDisjoint(with: calls) }.map(\.name) == ["ChildProcess"])
+        #expect(
+            Module.shipped.flatMap(\.files).filter { !$0.identifiers.isDisjoint(with: calls) }.map(\.name) == [
+                "ChildProcess"
+            ]
+        )
     }
 }

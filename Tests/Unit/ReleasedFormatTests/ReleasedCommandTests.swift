@@ -20,13 +20,17 @@ struct ReleasedCommandTests {
         let login = "61646472657373,683a31/75736572,75/70617373776f7264,6120622f2cc3a4"
         let requests: [(ImportRequest, String)] = [
             (.check(source), login), (.start(source), login), (.status, ""), (.abort, ""), (.revert, ""),
-            (.cutover(CutoverOptions(reverse: true)), "72657665727365,74727565"), (.finish(force: false), "666f726365,66616c7365"),
+            (.cutover(CutoverOptions(reverse: true)), "72657665727365,74727565"),
+            (.finish(force: false), "666f726365,66616c7365"),
         ]
         for (request, message) in requests {
             #expect(ImportRequest(request.action, message: message) == request)
             #expect(AdminRequest.importing(request).releasedLine == ".import \(request.action.rawValue) \(message)")
             let numbered = ImportWorkerRequest(number: 7, request)
-            #expect(JSON.decode(JSON.encode(numbered)) == numbered && ImportRequest(request.action, message: request.message) == request)
+            #expect(
+                JSON.decode(JSON.encode(numbered)) == numbered
+                    && ImportRequest(request.action, message: request.message) == request
+            )
         }
         #expect(ImportRequest(.start, message: "") == nil)
     }
@@ -35,23 +39,30 @@ struct ReleasedCommandTests {
         var source = ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: "")
         source.trustedCAs = "-----BEGIN\n"
         let requests: [ImportRequest] = [
-            .start(source), .verify(id: "c1", accepted: ["a.b:c,d", "é"]), .recopy(QualifiedName(database: "a", table: "b.c")),
+            .start(source), .verify(id: "c1", accepted: ["a.b:c,d", "é"]),
+            .recopy(QualifiedName(database: "a", table: "b.c")),
             .cutover(CutoverOptions(reverse: false, accepted: ["x"], waitsForReadOnly: true)),
         ]
         for request in requests {
             let numbered = ImportWorkerRequest(number: 7, request)
-            #expect(JSON.decode(JSON.encode(numbered)) == numbered && ImportRequest(request.action, message: request.message) == request)
+            #expect(
+                JSON.decode(JSON.encode(numbered)) == numbered
+                    && ImportRequest(request.action, message: request.message) == request
+            )
         }
         var report = ImportReport()
-        report.differences = [ImportDifference("a", source: "1", cluster: ""), ImportDifference("b", source: "", cluster: "2")]
+        report.differences = [
+            ImportDifference("a", source: "1", cluster: ""), ImportDifference("b", source: "", cluster: "2"),
+        ]
         #expect(ImportReport(rows: report.rows) == report)
     }
 
     @Test func `an import's report keeps its released fields`() {
         let rows = [
-            ["copied_bytes", "1"], ["cutover_ms", "2"], ["error", "e"], ["error_is_transient", "false"], ["lag_ms", "3"],
-            ["last_error", "l"], ["phase", "cut-over"], ["position", "b.000001:4"], ["reverse", "true"], ["seconds_left", "4"],
-            ["source", "u@h:1"], ["source_writes", "true"], ["step", "s"], ["total_bytes", "5"], ["request", "revert"],
+            ["copied_bytes", "1"], ["cutover_ms", "2"], ["error", "e"], ["error_is_transient", "false"],
+            ["lag_ms", "3"], ["last_error", "l"], ["phase", "cut-over"], ["position", "b.000001:4"],
+            ["reverse", "true"], ["seconds_left", "4"], ["source", "u@h:1"], ["source_writes", "true"], ["step", "s"],
+            ["total_bytes", "5"], ["request", "revert"],
             ["note", "one"], ["note", "two"],
         ]
         let report = ImportReport(rows: rows + [["of_a_later_release", "x"]])
@@ -74,9 +85,12 @@ struct ReleasedCommandTests {
         let gtid = GTID(domain: 0, server: 1, sequence: 5)
         let time = "313937302d30312d30325430303a30303a30305a"
         let requests: [(BackupRequest, BackupAction, String)] = [
-            (.create(isNewRepository: false), .create, ""), (.archiveEnd, .archiveEnd, ""), (.drill(history: "h"), .drill, "686973746f7279,68"),
-            (.status(job: "j"), .status, "6a6f62,6a"),
-            (.search(LogQuery(table: nil, kind: nil, since: moment, limit: 9)), .search, "73696e6365,\(time)/6c696d6974,39"),
+            (.create(isNewRepository: false), .create, ""), (.archiveEnd, .archiveEnd, ""),
+            (.drill(history: "h"), .drill, "686973746f7279,68"), (.status(job: "j"), .status, "6a6f62,6a"),
+            (
+                .search(LogQuery(table: nil, kind: nil, since: moment, limit: 9)), .search,
+                "73696e6365,\(time)/6c696d6974,39"
+            ),
             (restore(.time(moment)), .restoreTable, names + time),
             (restore(.before(gtid)), .restoreTable, names + "6265666f726520302d312d35"),
             (restore(.through(gtid)), .restoreTable, names + "7468726f75676820302d312d35"),
@@ -95,7 +109,9 @@ struct ReleasedCommandTests {
         ]
         for (status, rows) in statuses {
             #expect(
-                AdminReply.job(status).releasedTable.rows == rows && AdminReply(releasedRows: rows, to: .backup(.status(job: "j"))) == .job(status))
+                AdminReply.job(status).releasedTable.rows == rows
+                    && AdminReply(releasedRows: rows, to: .backup(.status(job: "j"))) == .job(status)
+            )
         }
     }
 }

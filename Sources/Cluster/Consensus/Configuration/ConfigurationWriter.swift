@@ -2,12 +2,14 @@ package import ClusterModel
 
 /// The single writer of the cluster's configuration, on the master of one epoch.
 ///
-///     reading ──a majority's copies──► idle ──propose()──► checking ──no refusal──► replicating ──stored on a quorum──► idle
+///     reading ──a majority's copies──► idle ──propose()──► checking ──no refusal──► replicating
+///                                       ▲                                               │
+///                                       └───────────── stored on a quorum ──────────────┘
 ///
-/// - A member answers only the master of its present epoch. So after a majority has been read, no former master can complete a change, and
-///   the latest of those copies has every change that one has completed.
-/// - Nothing is stored before a quorum has accepted the change, so one that fails never spreads. If the quorum is lost between the two steps,
-///   the outcome is `unknown`, as with any commit.
+/// - A member answers only the master of its present epoch. So after a majority has been read, no former master can
+///   complete a change, and the latest of those copies has every change that one has completed.
+/// - Nothing is stored before a quorum has accepted the change, so one that fails never spreads. If the quorum is lost
+///   between the two steps, the outcome is `unknown`, as with any commit.
 package struct ConfigurationWriter: Sendable {
     package struct Proposal: Equatable, Sendable {
         package let id: Int
@@ -75,7 +77,8 @@ package struct ConfigurationWriter: Sendable {
     private var storeRetryAtMs: Int = .min
     /// The first version with the entries of `document`.
     private var entriesStamp: ClusterConfiguration.Stamp?
-    /// The stamp of the copy on which this master has built, while a member that was not read may still have a later one.
+    /// The stamp of the copy on which this master has built, while a member that was not read may still have a later
+    /// one.
     private var doubtedBase: ClusterConfiguration.Stamp?
     private var phase: Phase = .reading
     private var peers: [NodeID: Peer] = [:]
@@ -90,10 +93,14 @@ package struct ConfigurationWriter: Sendable {
 
     package var queuedCount: Int { queue.count }
 
-    /// The voters may change only while this is true. Two changes could otherwise leave a majority without the latest entries.
+    /// The voters may change only while this is true. Two changes could otherwise leave a majority without the latest
+    /// entries.
     package func isOnQuorum(of members: MemberSet) -> Bool {
         guard let entriesStamp else { return members.voters.count < 3 }
-        return isQuorum(peers.filter { $0.value.stamp.map { $0.epoch == epoch && $0 >= entriesStamp } == true }.keys, members)
+        return isQuorum(
+            peers.filter { $0.value.stamp.map { $0.epoch == epoch && $0 >= entriesStamp } == true }.keys,
+            members
+        )
     }
 
     /// Fewer than three voters have no other master than the one that an operator has chosen.
@@ -115,7 +122,9 @@ package struct ConfigurationWriter: Sendable {
     }
 
     package mutating func checked(by node: NodeID, proposal id: Int, _ verdict: Verdict, _ view: View) -> [Action] {
-        guard case .checking(let proposal, var waiting, let accepted) = phase, proposal.id == id, waiting.remove(node) != nil else { return [] }
+        guard case .checking(let proposal, var waiting, let accepted) = phase, proposal.id == id,
+            waiting.remove(node) != nil
+        else { return [] }
         guard verdict != .refuses else { return finish(id, .refused(by: node)) + advance(view) }
         phase = .checking(proposal, waiting: waiting, accepted: accepted.union(verdict == .accepts ? [node] : []))
         return advance(view)
@@ -123,7 +132,10 @@ package struct ConfigurationWriter: Sendable {
 
     /// - Parameter copy: the member's copy after the request, or nil if the request has failed.
     package mutating func answered(by node: NodeID, copy: ClusterConfiguration?, _ view: View) -> [Action] {
-        peers[node] = Peer(stamp: copy?.stamp ?? peers[node]?.stamp, retryAtMs: copy == nil ? view.nowMs + Self.retryMs : nil)
+        peers[node] = Peer(
+            stamp: copy?.stamp ?? peers[node]?.stamp,
+            retryAtMs: copy == nil ? view.nowMs + Self.retryMs : nil
+        )
         if let copy { examine(copy) }
         return advance(view)
     }
@@ -182,7 +194,10 @@ package struct ConfigurationWriter: Sendable {
         if phase == .reading { finishReading(others, view.members) }
         if case .checking(let proposal, [], let accepted) = phase { actions += commit(proposal, accepted, view) }
         if phase != .reading, !isReady || draft != document, view.nowMs >= storeRetryAtMs {
-            draft.stamp = ClusterConfiguration.Stamp(epoch: epoch, version: max(draft.stamp.version, document.stamp.version) + 1)
+            draft.stamp = ClusterConfiguration.Stamp(
+                epoch: epoch,
+                version: max(draft.stamp.version, document.stamp.version) + 1
+            )
             storing = draft
             return actions + [.store(draft)]
         }
@@ -199,7 +214,9 @@ package struct ConfigurationWriter: Sendable {
             actions += ([own] + others).map { .check($0, proposal) }
         }
         while !isReady, let first = queue.first, view.nowMs >= first.deadlineMs {
-            actions.append(.answer(proposal: queue.removeFirst().proposal.id, phase == .reading ? .noQuorum : .notStoredLocally))
+            actions.append(
+                .answer(proposal: queue.removeFirst().proposal.id, phase == .reading ? .noQuorum : .notStoredLocally)
+            )
         }
         return actions + others.compactMap { contact($0, nowMs: view.nowMs) }
     }
@@ -232,7 +249,8 @@ package struct ConfigurationWriter: Sendable {
     private mutating func contact(_ node: NodeID, nowMs: Int) -> Action? {
         let peer: Peer = peers[node] ?? Peer()
         let mustRead: Bool = peer.stamp == nil && doubtedBase != nil
-        guard !peer.isBeingAsked, nowMs >= peer.retryAtMs ?? .min, mustRead || isReady && peer.stamp != document.stamp else { return nil }
+        guard !peer.isBeingAsked, nowMs >= peer.retryAtMs ?? .min, mustRead || isReady && peer.stamp != document.stamp
+        else { return nil }
         peers[node, default: Peer()].isBeingAsked = true
         return mustRead ? .read(node) : .send(node, document)
     }

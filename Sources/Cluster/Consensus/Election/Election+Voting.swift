@@ -2,28 +2,43 @@ package import ClusterModel
 
 extension Election {
     /// Handles a request for this node's vote.
-    package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
+    package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: VoterState)
+        -> [Action]
+    {
         var actions: [Action] = []
         let isHeard = request.kind == .handOver || !hasActiveLeader(nowMs)
         // Ignore the epoch of a candidate with an older member set, so that a removed node cannot disrupt the cluster.
         let isKnown = standing.memberSet.isKnown && request.memberSetStamp >= standing.memberSet.stamp
-        if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adoptEpoch(request.epoch, nowMs: nowMs) }
-        // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
+        if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch {
+            actions = adoptEpoch(request.epoch, nowMs: nowMs)
+        }
+        // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses
+        // its in-sync set.
         let isUpToDate = standing.inSyncCandidates?.contains(candidate) ?? (request.logEnd >= standing.logEndMinForVote)
         let isEligible = isHeard && isKnown && isVoter(candidate, request, standing)
         let isFit = isEligible && isUpToDate
         if isEligible, !isUpToDate, request.kind == .preVote { candidatesBehind[candidate] = nowMs }
-        let isGranted = isFit && (request.kind == .preVote ? request.epoch > epoch : canVote(for: candidate, in: request.epoch))
+        let isGranted =
+            isFit && (request.kind == .preVote ? request.epoch > epoch : canVote(for: candidate, in: request.epoch))
         if isGranted, request.kind != .preVote { actions += grantVote(candidate, nowMs: nowMs) }
-        let reply = VoteReply(isPreVote: request.kind == .preVote, asked: request.epoch, epoch: epoch, isGranted: isGranted)
+        let reply = VoteReply(
+            isPreVote: request.kind == .preVote,
+            asked: request.epoch,
+            epoch: epoch,
+            isGranted: isGranted
+        )
         actions.append(.send(.voteReply(reply), to: candidate))
-        if request.memberSetStamp < standing.memberSet.stamp { actions.append(.send(.memberSet(standing.memberSet), to: candidate)) }
+        if request.memberSetStamp < standing.memberSet.stamp {
+            actions.append(.send(.memberSet(standing.memberSet), to: candidate))
+        }
         return actions
     }
 
     /// Handles a voter's response.
-    package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
-        // Send the member set after a refusal: the refusing node may have the newer log, but not know that it is a voter and may campaign.
+    package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: VoterState) -> [Action]
+    {
+        // Send the member set after a refusal: the refusing node may have the newer log, but not know that it is a
+        // voter and may campaign.
         let configurationUpdate = reply.isGranted ? [] : [Action.send(.memberSet(standing.memberSet), to: voter)]
         guard reply.epoch <= epoch else { return adoptEpoch(reply.epoch, nowMs: nowMs) + configurationUpdate }
         guard reply.isGranted else { return configurationUpdate }
@@ -32,7 +47,8 @@ extension Election {
             round.votes.insert(voter)
             stage = .preCandidate(round)
             // This node's state may have changed since it sent the pre-vote, so check its eligibility again.
-            return round.isWon && mayCampaign(standing, nowMs: nowMs) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
+            return round.isWon && mayCampaign(standing, nowMs: nowMs)
+                ? campaign(.vote, nowMs: nowMs, standing: standing) : []
         case .candidate(var round) where !reply.isPreVote && reply.requestedEpoch == epoch:
             round.votes.insert(voter)
             stage = .candidate(round)
@@ -42,11 +58,14 @@ extension Election {
         }
     }
 
-    /// Repeats a request of a leadership transfer or a promotion while its round lasts, because that round is long and has no rival.
+    /// Repeats a request of a leadership transfer or a promotion while its round lasts, because that round is long and
+    /// has no rival.
     ///
-    /// The former leader may learn of the new epoch before the request arrives. It then cannot vote until it knows the end of its log.
+    /// The former leader may learn of the new epoch before the request arrives. It then cannot vote until it knows the
+    /// end of its log.
     package func receivedNoReply(to request: VoteRequest, from voter: NodeID, nowMs: Int) -> [Action] {
-        guard case .candidate = stage, request.kind == .handOver, request.epoch == epoch, nowMs < electionDeadlineMs else { return [] }
+        guard case .candidate = stage, request.kind == .handOver, request.epoch == epoch, nowMs < electionDeadlineMs
+        else { return [] }
         return [.send(.voteRequest(request), to: voter)]
     }
 
@@ -54,11 +73,17 @@ extension Election {
         standing.mayCampaign(ownID) && !(standing.onlyRelaysLog && waitingCandidates(nowMs).isEmpty)
     }
 
-    /// A candidate repeats its pre-vote at least once per election timeout, so one that has been silent for three has gone.
-    private func waitingCandidates(_ nowMs: Int) -> [NodeID] { candidatesBehind.filter { nowMs - $0.value < 3 * electionTimeoutMs }.keys.sorted() }
+    /// A candidate repeats its pre-vote at least once per election timeout, so one that has been silent for three has
+    /// gone.
+    private func waitingCandidates(_ nowMs: Int) -> [NodeID] {
+        candidatesBehind.filter { nowMs - $0.value < 3 * electionTimeoutMs }.keys.sorted()
+    }
 
-    /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft dissertation, 4.2.3)
-    private func hasActiveLeader(_ nowMs: Int) -> Bool { isLeader || lastLeaderContactMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
+    /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft
+    /// dissertation, 4.2.3)
+    private func hasActiveLeader(_ nowMs: Int) -> Bool {
+        isLeader || lastLeaderContactMs.map { nowMs - $0 < electionTimeoutMs } ?? false
+    }
 
     /// The candidate must be a voter in this node's member set, unless the candidate has a newer member set.
     private func isVoter(_ candidate: NodeID, _ request: VoteRequest, _ standing: VoterState) -> Bool {
@@ -82,11 +107,15 @@ extension Election {
     mutating func campaign(_ kind: VoteRequest.Kind, nowMs: Int, standing: VoterState) -> [Action] {
         var actions = forgetLeader()
         lastLeaderContactMs = nil
-        // The first retries are quick, because a voter may notice a silent leader a moment later. They slow down for voters with slow disks.
+        // The first retries are quick, because a voter may notice a silent leader a moment later. They slow down for
+        // voters with slow disks.
         if kind == .preVote { campaignCount += 1 }
         let retryMs =
             switch kind {
-            case .preVote: Backoff(initialMs: electionTimeoutMs / 8, maxMs: electionTimeoutMs / 8 * 4).delayMs(afterFailures: campaignCount)
+            case .preVote:
+                Backoff(initialMs: electionTimeoutMs / 8, maxMs: electionTimeoutMs / 8 * 4).delayMs(
+                    afterFailures: campaignCount
+                )
             case .vote: electionTimeoutMs / (campaignCount == 1 ? 8 : 2)
             // No other node campaigns, and the former leader must step down before it can answer.
             case .handOver: electionTimeoutMs
@@ -103,7 +132,11 @@ extension Election {
             if round.isWon { return actions + becomeLeader(nowMs: nowMs) }
         }
         let request = VoteRequest(
-            kind: kind, epoch: kind == .preVote ? epoch.next : epoch, logEnd: standing.logEnd, stamp: standing.memberSet.stamp)
+            kind: kind,
+            epoch: kind == .preVote ? epoch.next : epoch,
+            logEnd: standing.logEnd,
+            stamp: standing.memberSet.stamp
+        )
         return actions + standing.memberSet.voters.filter { $0 != ownID }.map { .send(.voteRequest(request), to: $0) }
     }
 

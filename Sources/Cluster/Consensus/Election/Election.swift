@@ -6,8 +6,9 @@ package import ClusterModel
 ///        ▲ ◄── a leader heard, a later epoch seen ──┴─────────────┘             │
 ///        └──────────────── a later epoch, majority silent, resigned ────────────┘
 ///
-/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next one.
-/// The "Failover Rules" that comments in this target cite by number are in Docs/Internals/Consensus.md, "The rules".
+/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist`
+/// before the next one. The "Failover Rules" that comments in this target cite by number are in
+/// Docs/Internals/Consensus.md, "The rules".
 package struct Election: Sendable {
     package enum Action: Equatable, Sendable {
         /// Write the state durably before performing any later action.
@@ -51,13 +52,15 @@ package struct Election: Sendable {
     var hasDeferredCampaign = false
     /// The number of pre-votes that this node has begun since the last contact from a leader.
     var campaignCount = 0
-    /// When this node last offered or accepted a leadership transfer. It is nil once the transfer has produced a leader.
+    /// When this node last offered or accepted a leadership transfer. It is nil once the transfer has produced a
+    /// leader.
     var transferBeganMs: Int?
     /// When this node stepped down in order to be elected in a later epoch. It is nil once there is a leader.
     var outbidBeganMs: Int?
     /// The candidates that this node refused only because its log is longer, each with the time of its last request.
     var candidatesBehind: [NodeID: Int] = [:]
-    /// The candidates for which this node runs a `LogRelay` if it wins its current campaign. Empty if it would serve as master.
+    /// The candidates for which this node runs a `LogRelay` if it wins its current campaign. Empty if it would serve as
+    /// master.
     package internal(set) var logRecipients: [NodeID] = []
     var random: SplitMix64
 
@@ -81,7 +84,8 @@ package struct Election: Sendable {
         if case .leader = stage { true } else { false }
     }
 
-    /// The nodes that voted for this candidate in its current epoch. They no longer accept anything from an earlier leader.
+    /// The nodes that voted for this candidate in its current epoch. They no longer accept anything from an earlier
+    /// leader.
     package var grantedVotes: Set<NodeID> {
         if case .candidate(let round) = stage { round.votes } else { [] }
     }
@@ -110,7 +114,8 @@ package struct Election: Sendable {
             return forgetLeader()
         }
         if standing.campaignsLast || standing.onlyRelaysLog, !hasDeferredCampaign, !alone {
-            // Every node detects a silent leader within 1.2 timeouts. Waiting one extra timeout lets all other nodes campaign first.
+            // Every node detects a silent leader within 1.2 timeouts. Waiting one extra timeout lets all other nodes
+            // campaign first.
             hasDeferredCampaign = true
             electionDeadlineMs = nowMs + electionTimeoutMs
             return forgetLeader()
@@ -118,7 +123,8 @@ package struct Election: Sendable {
         return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
     }
 
-    /// Call this for any data from a leader. A leader of an earlier epoch is ignored; the caller should send it the current epoch.
+    /// Call this for any data from a leader. A leader of an earlier epoch is ignored; the caller should send it the
+    /// current epoch.
     package mutating func recordLeaderContact(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
         guard epoch >= self.epoch else { return [] }
         var actions = epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : []
@@ -135,7 +141,8 @@ package struct Election: Sendable {
         return actions
     }
 
-    /// The link to the leader broke, or the leader announced that it is stopping. Schedules an election after a short random delay.
+    /// The link to the leader broke, or the leader announced that it is stopping. Schedules an election after a short
+    /// random delay.
     package mutating func leaderDisconnected(_ id: NodeID, nowMs: Int) -> [Action] {
         guard stage == .follower(leader: id) else { return [] }
         lastLeaderContactMs = nil
@@ -151,7 +158,9 @@ package struct Election: Sendable {
     }
 
     /// Adopts the epoch of a received message if it is later than the current one.
-    package mutating func observeEpoch(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : [] }
+    package mutating func observeEpoch(_ epoch: Epoch, nowMs: Int) -> [Action] {
+        epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : []
+    }
 
     /// Steps down voluntarily, and lets the other nodes campaign first in the next election.
     package mutating func resign(_ why: StepDownReason, nowMs: Int) -> [Action] {
@@ -168,37 +177,48 @@ package struct Election: Sendable {
         return [.send(.timeoutNow(epoch), to: target)]
     }
 
-    /// Whether a recent leadership transfer to or from this node has not produced a leader yet. The node should then campaign even without
-    /// automatic failover, because a late vote or a longer log would otherwise leave the cluster without a leader.
-    package func isTransferUnfinished(nowMs: Int) -> Bool { transferBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
+    /// Whether a recent leadership transfer to or from this node has not produced a leader yet. The node should then
+    /// campaign even without automatic failover, because a late vote or a longer log would otherwise leave the cluster
+    /// without a leader.
+    package func isTransferUnfinished(nowMs: Int) -> Bool {
+        transferBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false
+    }
 
     /// Steps down in order to be elected after `other`, an epoch of the side that has lost a split.
     package mutating func outbid(_ other: Epoch, nowMs: Int) -> [Action] {
         guard isLeader, other >= epoch else { return [] }
-        let actions: [Action] = other > epoch ? adoptEpoch(other, nowMs: nowMs) : stopLeading(.newerEpoch(other), nowMs: nowMs)
+        let actions: [Action] =
+            other > epoch ? adoptEpoch(other, nowMs: nowMs) : stopLeading(.newerEpoch(other), nowMs: nowMs)
         outbidBeganMs = nowMs
         electionDeadlineMs = nowMs
         return actions
     }
 
-    /// Whether this node should campaign even without automatic failover, because it stepped down only to `outbid` another epoch.
+    /// Whether this node should campaign even without automatic failover, because it stepped down only to `outbid`
+    /// another epoch.
     package func isOutbidding(nowMs: Int) -> Bool { outbidBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
 
     /// Whether this node leads, and a majority has answered it within the last election timeout.
     package func hasMajorityContact(_ memberSet: MemberSet, nowMs: Int) -> Bool {
-        guard case .leader(let contact) = stage, let heardMs = contact.lastMajorityContactMs(memberSet) else { return false }
+        guard case .leader(let contact) = stage, let heardMs = contact.lastMajorityContactMs(memberSet) else {
+            return false
+        }
         return heardMs >= nowMs - electionTimeoutMs
     }
 
-    /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
-    package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs, voters: [ownID])) }
+    /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster
+    /// without elections.
+    package mutating func leadUnelected(nowMs: Int) {
+        stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs, voters: [ownID]))
+    }
 
     /// Campaigns immediately at an operator's request, even if there is a leader.
     package mutating func campaignNow(nowMs: Int, standing: VoterState) -> [Action] {
         isLeader ? [] : campaign(.handOver, nowMs: nowMs, standing: standing)
     }
 
-    /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
+    /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes
+    /// have are lost.
     package mutating func leadByForce(nowMs: Int) -> [Action] {
         hardState = HardState(epoch: epoch.next, votedFor: ownID)
         logRecipients = []
@@ -206,7 +226,8 @@ package struct Election: Sendable {
     }
 
     /// The leader asked this node to campaign immediately.
-    package mutating func receiveTimeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
+    package mutating func receiveTimeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action]
+    {
         guard epoch == self.epoch, leader == from, from != ownID, standing.mayCampaign(ownID) else { return [] }
         transferBeganMs = nowMs
         return campaign(.handOver, nowMs: nowMs, standing: standing)

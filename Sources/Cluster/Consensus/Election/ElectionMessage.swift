@@ -6,9 +6,9 @@ package enum ElectionMessage: Equatable, Sendable {
     case voteReply(VoteReply)
     /// The leader of this epoch asks the recipient to start an election immediately, for a planned switchover.
     case timeoutNow(Epoch)
-    /// The sender's member set. A voter sends it to a candidate with an older one, and a candidate sends it to a voter that refused. A
-    /// non-leader durably installs a newer member set from any sender. Otherwise one node could have the newer log and another the newer
-    /// member set, and neither could be elected.
+    /// The sender's member set. A voter sends it to a candidate with an older one, and a candidate sends it to a voter
+    /// that refused. A non-leader durably installs a newer member set from any sender. Otherwise one node could have
+    /// the newer log and another the newer member set, and neither could be elected.
     case memberSet(MemberSet)
 }
 

@@ -6,7 +6,8 @@ package struct ElectionRules: Sendable {
     package let isFailoverAutomatic: Bool
     /// The operator accepts that a failover may lose acknowledged writes.
     package let mayLoseWrites: Bool
-    /// This node's own `replication.acks`. A master puts it into the member list, and it counts by itself only if the list has no value.
+    /// This node's own `replication.acks`. A master puts it into the member list, and it counts by itself only if the
+    /// list has no value.
     package let ownAcks: CommitAcks
 
     package init(isAutomatic: Bool, mayLoseWrites: Bool, acks: CommitAcks) {
@@ -23,7 +24,8 @@ package struct ElectionRules: Sendable {
     /// Returns the number of nodes that store every acknowledged write.
     package func guaranteedCopies(_ memberSet: MemberSet) -> Int {
         let voters: Int = memberSet.dataVoters.count
-        return memberSet.policy.acks.map { $0.requiredCopies(voters: voters) }.min() ?? ownAcks.requiredCopies(voters: voters)
+        return memberSet.policy.acks.map { $0.requiredCopies(voters: voters) }.min()
+            ?? ownAcks.requiredCopies(voters: voters)
     }
 
     package func allowsElections(_ memberSet: MemberSet) -> Bool {

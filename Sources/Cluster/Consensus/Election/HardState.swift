@@ -12,6 +12,7 @@ package struct HardState: Hashable, Sendable {
         self.votedFor = votedFor
     }
 
-    /// The state before any election. The first epoch has no election: it belongs to the node that the settings make master.
+    /// The state before any election. The first epoch has no election: it belongs to the node that the settings make
+    /// master.
     package static let initial = HardState(epoch: .first)
 }

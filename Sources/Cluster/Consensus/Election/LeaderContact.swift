@@ -1,9 +1,10 @@
 package import ClusterModel
 
-/// A leader's check-quorum state: for each follower, the time at which the latest heartbeat that it acknowledged was *sent*.
+/// A leader's check-quorum state: for each follower, the time at which the latest heartbeat that it acknowledged was
+/// *sent*.
 ///
-/// The send time is on the leader's own clock, and the follower knew no later epoch at that time. The arrival time of the response proves
-/// nothing, because the response may have been delayed.
+/// The send time is on the leader's own clock, and the follower knew no later epoch at that time. The arrival time of
+/// the response proves nothing, because the response may have been delayed.
 package struct LeaderContact: Equatable, Sendable {
     private let ownID: NodeID
     private var timeoutStartMs: Int
@@ -22,15 +23,18 @@ package struct LeaderContact: Equatable, Sendable {
         ackedHeartbeatSentMs[node] = max(ackedHeartbeatSentMs[node] ?? .min, sentMs)
     }
 
-    /// Returns the latest time at which a majority, including the leader, is known to have followed it, or nil if there is none yet.
+    /// Returns the latest time at which a majority, including the leader, is known to have followed it, or nil if there
+    /// is none yet.
     package func lastMajorityContactMs(_ memberSet: MemberSet) -> Int? {
         let times = memberSet.voters.compactMap { $0 == ownID ? Int.max : ackedHeartbeatSentMs[$0] }.sorted(by: >)
-        return memberSet.majoritySize <= times.count && memberSet.majoritySize > 0 ? times[memberSet.majoritySize - 1] : nil
+        return memberSet.majoritySize <= times.count && memberSet.majoritySize > 0
+            ? times[memberSet.majoritySize - 1] : nil
     }
 
     /// Whether no majority has responded for `timeoutMs`. (Raft dissertation, 6.2)
     ///
-    /// The timeout restarts if the voters have changed since the last check, because a new voter has had no time to respond.
+    /// The timeout restarts if the voters have changed since the last check, because a new voter has had no time to
+    /// respond.
     package mutating func isQuorumLost(_ memberSet: MemberSet, timeoutMs: Int, nowMs: Int) -> Bool {
         if let lastCheckedVoters, lastCheckedVoters != memberSet.voters { timeoutStartMs = nowMs }
         lastCheckedVoters = memberSet.voters

@@ -13,7 +13,14 @@ package struct PeerStatus: Equatable, Codable, Sendable {
     /// The last entry that the node acknowledged; set only if its log has since lost that entry.
     package let acknowledgedLogEnd: LogEnd?
 
-    package init(id: NodeID, epoch: Epoch, leads: Bool = false, follows: Bool = false, logEnd: LogEnd?, acknowledged: LogEnd? = nil) {
+    package init(
+        id: NodeID,
+        epoch: Epoch,
+        leads: Bool = false,
+        follows: Bool = false,
+        logEnd: LogEnd?,
+        acknowledged: LogEnd? = nil
+    ) {
         self.id = id
         self.epoch = epoch
         self.isLeader = leads
@@ -24,7 +31,12 @@ package struct PeerStatus: Equatable, Codable, Sendable {
 
     package init(id: NodeID, epoch: Epoch, leads: Bool, follows: Bool, _ standing: VoterState?) {
         self.init(
-            id: id, epoch: epoch, leads: leads, follows: follows, logEnd: standing?.logEnd,
-            acknowledged: standing.flatMap { $0.hasLostAckedEntries ? $0.acknowledgedLogEnd : nil })
+            id: id,
+            epoch: epoch,
+            leads: leads,
+            follows: follows,
+            logEnd: standing?.logEnd,
+            acknowledged: standing.flatMap { $0.hasLostAckedEntries ? $0.acknowledgedLogEnd : nil }
+        )
     }
 }

@@ -6,7 +6,8 @@ package enum StepDownReason: Equatable, Sendable {
     case newerEpoch(Epoch)
     /// No majority responded for an election timeout.
     case quorumLost
-    /// Another node leads the same epoch. This happens only if a data directory, and the vote stored in it, was copied or rolled back.
+    /// Another node leads the same epoch. This happens only if a data directory, and the vote stored in it, was copied
+    /// or rolled back.
     case otherLeader(NodeID)
     /// A forced promotion split the cluster, and this node's side gives way to the side of the given node.
     case othersWentOn(NodeID)

@@ -44,10 +44,14 @@ package struct DatabaseHealthCheck: Sendable {
     /// The current problem, or nil if there is none. An unresponsive database takes precedence over a full disk.
     package var currentProblem: Trouble? {
         let silentMs = unansweredTicks * Self.tickMs
-        if let responseTimeoutMs, unansweredTicks > 0, silentMs >= responseTimeoutMs { return .unresponsive(ms: silentMs) }
+        if let responseTimeoutMs, unansweredTicks > 0, silentMs >= responseTimeoutMs {
+            return .unresponsive(ms: silentMs)
+        }
         // A busy disk can take seconds for one write, so it gets twice the time.
         let stalledMs: Int = stalledTicks * Self.tickMs
-        if let responseTimeoutMs, stalledTicks > 0, stalledMs >= 2 * responseTimeoutMs { return .diskStalled(ms: stalledMs) }
+        if let responseTimeoutMs, stalledTicks > 0, stalledMs >= 2 * responseTimeoutMs {
+            return .diskStalled(ms: stalledMs)
+        }
         guard let freeBytes, lowDiskTicks * Self.tickMs >= Self.diskFullDelayMs else { return nil }
         return .diskFull(freeBytes: freeBytes)
     }
@@ -63,6 +67,9 @@ package struct DiskSpace: Equatable, Sendable {
         self.sizeBytes = sizeBytes
     }
 
-    /// Whether to warn an operator about low disk space. `freeBytesMin` defaults to a tenth of the disk, but at most 10 GiB.
-    package func isLow(freeBytesMin: Int?) -> Bool { freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30) }
+    /// Whether to warn an operator about low disk space. `freeBytesMin` defaults to a tenth of the disk, but at most 10
+    /// GiB.
+    package func isLow(freeBytesMin: Int?) -> Bool {
+        freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30)
+    }
 }

@@ -4,8 +4,9 @@ package import ClusterModel
 package enum Promotion: Equatable, Sendable {
     /// A majority is reachable, so the node campaigns in a normal election.
     case campaign
-    /// The node leads without the votes of the unreachable nodes. `isSafe` means that no acknowledged write can be lost, provided that the
-    /// reachable nodes first vote for it. A vote is needed because a status response does not stop a node from following another leader.
+    /// The node leads without the votes of the unreachable nodes. `isSafe` means that no acknowledged write can be
+    /// lost, provided that the reachable nodes first vote for it. A vote is needed because a status response does not
+    /// stop a node from following another leader.
     case leadWithoutMajority(reached: Set<NodeID>, isSafe: Bool)
     case refused(Refusal)
 
@@ -29,13 +30,24 @@ extension MemberSet {
     ///   - isForced: Promote the node even if acknowledged writes can be lost.
     ///   - nonVoters: The learners that hold the log and stay learners on purpose. Only force makes one of them master.
     package func decidePromotion(
-        of own: NodeID, _ standing: VoterState?, epoch: Epoch, _ answers: [PeerStatus], copies: Int, isForced: Bool, nonVoters: Set<NodeID> = []
+        of own: NodeID,
+        _ standing: VoterState?,
+        epoch: Epoch,
+        _ answers: [PeerStatus],
+        copies: Int,
+        isForced: Bool,
+        nonVoters: Set<NodeID> = []
     ) -> Promotion {
         let isNonVoter: Bool = nonVoters.contains(own) && member(own)?.kind == .learner
-        guard let standing, standing.mayCampaign(own) || (standing.hasLostAckedEntries || isNonVoter && isForced) && standing.isElectable else {
+        guard let standing,
+            standing.mayCampaign(own)
+                || (standing.hasLostAckedEntries || isNonVoter && isForced) && standing.isElectable
+        else {
             return .refused(.notEligible)
         }
-        if let leader = answers.first(where: { $0.isLeader && $0.epoch >= epoch }) { return .refused(.masterExists(by: leader.id)) }
+        if let leader = answers.first(where: { $0.isLeader && $0.epoch >= epoch }) {
+            return .refused(.masterExists(by: leader.id))
+        }
         let best = answers.filter { dataVoters.contains($0.id) }.max { ($0.logEnd ?? .start) < ($1.logEnd ?? .start) }
         if let best, let theirs = best.logEnd, standing.logEnd < theirs { return .refused(.logBehind(best.id, theirs)) }
         let isShort = standing.hasLostAckedEntries || nodeWithLostWrites(standing, answers) != nil
@@ -45,22 +57,32 @@ extension MemberSet {
         // A node that once acknowledged more entries than the candidate has would refuse its vote.
         if isMajority(reached), !isShort { return isNonVoter ? .refused(.notEligible) : .campaign }
         // A node that is a master, or follows one, may acknowledge more writes at any moment.
-        let still = Set(answers.filter { $0.logEnd != nil && $0.acknowledgedLogEnd == nil && !$0.hasLeader && !$0.isLeader }.map(\.id)).union([own])
+        let still = Set(
+            answers.filter { $0.logEnd != nil && $0.acknowledgedLogEnd == nil && !$0.hasLeader && !$0.isLeader }.map(
+                \.id
+            )
+        ).union([own])
         let isSafe = !isShort && !isNonVoter && holdEveryAcknowledgedWrite(still, copies: copies)
-        let bestCopy: PeerStatus? = answers.filter { nonVoters.contains($0.id) }.max { ($0.logEnd ?? .start) < ($1.logEnd ?? .start) }
+        let bestCopy: PeerStatus? = answers.filter { nonVoters.contains($0.id) }.max {
+            ($0.logEnd ?? .start) < ($1.logEnd ?? .start)
+        }
         if !isSafe, isForced, let bestCopy, let theirs = bestCopy.logEnd, standing.logEnd < theirs {
             return .refused(.logBehind(bestCopy.id, theirs))
         }
-        return isSafe || isForced ? .leadWithoutMajority(reached: reached, isSafe: isSafe) : .refused(.tooFewReachable(reached: reached.count))
+        return isSafe || isForced
+            ? .leadWithoutMajority(reached: reached, isSafe: isSafe)
+            : .refused(.tooFewReachable(reached: reached.count))
     }
 
-    /// Whether each acknowledged write must be on at least one of these nodes, given that every write is on `copies` nodes.
+    /// Whether each acknowledged write must be on at least one of these nodes, given that every write is on `copies`
+    /// nodes.
     package func holdEveryAcknowledgedWrite(_ nodes: Set<NodeID>, copies: Int) -> Bool {
         // With a witness, the master may have committed writes that only it stores.
         dataVoters.filter { nodes.contains($0) }.count > dataVoters.count - (witness == nil ? copies : 1)
     }
 
-    /// Returns a node that lost the end of its log and had acknowledged more than the candidate has, or nil if there is none.
+    /// Returns a node that lost the end of its log and had acknowledged more than the candidate has, or nil if there is
+    /// none.
     package func nodeWithLostWrites(_ standing: VoterState, _ answers: [PeerStatus]) -> NodeID? {
         answers.first { dataVoters.contains($0.id) && standing.logEnd < $0.acknowledgedLogEnd ?? .start }?.id
     }

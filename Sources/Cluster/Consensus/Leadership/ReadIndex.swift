@@ -1,8 +1,10 @@
 package import ClusterModel
 
-/// A queue of linearizable reads. Each read waits until a majority has acknowledged a heartbeat that was sent after the read arrived.
+/// A queue of linearizable reads. Each read waits until a majority has acknowledged a heartbeat that was sent after the
+/// read arrived.
 ///
-/// Heartbeats are numbered rather than timed, because a heartbeat and a later read can fall within the same millisecond.
+/// Heartbeats are numbered rather than timed, because a heartbeat and a later read can fall within the same
+/// millisecond.
 ///
 /// Source: Ongaro's dissertation, 6.4.
 package struct ReadIndex<Read> {
@@ -21,7 +23,9 @@ package struct ReadIndex<Read> {
     /// The next heartbeat is about to be sent.
     package mutating func heartbeatBegan() { lastHeartbeatNumber += 1 }
 
-    package mutating func enqueue(_ read: Read) { waitingReads.append(WaitingRead(requiredHeartbeat: lastHeartbeatNumber + 1, read: read)) }
+    package mutating func enqueue(_ read: Read) {
+        waitingReads.append(WaitingRead(requiredHeartbeat: lastHeartbeatNumber + 1, read: read))
+    }
 
     /// Returns the reads that may be served now that a majority, including the leader, has acknowledged this heartbeat.
     package mutating func releaseReads(_ heartbeat: UInt64) -> [Read] {

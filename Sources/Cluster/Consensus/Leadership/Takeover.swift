@@ -10,7 +10,8 @@ package struct Takeover: Equatable, Sendable {
         case shipping
         /// The database is applying the tail and the marker.
         case applying
-        /// SQL statements are restoring full durability, making commits wait for a quorum and turning off read-only mode.
+        /// SQL statements are restoring full durability, making commits wait for a quorum and turning off read-only
+        /// mode.
         case opening
         case serving
         case ended
@@ -34,11 +35,16 @@ package struct Takeover: Equatable, Sendable {
     package let epochMarker: GTID
     package private(set) var phase = Phase.shipping
 
-    /// This node won `epoch`, and its log ends at `logEnd`. Returns nil if the epoch is too large to encode in a `server_id`.
+    /// This node won `epoch`, and its log ends at `logEnd`. Returns nil if the epoch is too large to encode in a
+    /// `server_id`.
     package static func start(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
         guard let writer = WriterID(epoch: epoch, node: own) else { return nil }
-        let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.serverID, sequence: logEnd.sequence + 1))
-        // Failover Rule 2: do not apply the journal's uncommitted tail yet, because another leader may still truncate it.
+        let takeover = Takeover(
+            epoch: epoch,
+            marker: GTID(domain: 0, server: writer.serverID, sequence: logEnd.sequence + 1)
+        )
+        // Failover Rule 2: do not apply the journal's uncommitted tail yet, because another leader may still truncate
+        // it.
         return (takeover, [.appendMarker(takeover.epochMarker)])
     }
 
@@ -49,7 +55,8 @@ package struct Takeover: Equatable, Sendable {
 
     /// A quorum stores everything up to `position`.
     package mutating func watermarkMoved(to position: Position) -> [Action] {
-        // Failover Rule 2, and rule 4 for a restarted master: serve no client until a quorum has the whole tail in the new epoch.
+        // Failover Rule 2, and rule 4 for a restarted master: serve no client until a quorum has the whole tail in the
+        // new epoch.
         guard phase == .shipping, position.sequence >= epochMarker.sequence else { return [] }
         phase = .applying
         return [.apply(through: Position(epochMarker))]
@@ -69,8 +76,8 @@ package struct Takeover: Equatable, Sendable {
         return [.serve]
     }
 
-    /// If this is false and the node steps down, the binlog's uncommitted tail is moved to the journal. The database then restarts as a
-    /// slave, which rolls that tail back.
+    /// If this is false and the node steps down, the binlog's uncommitted tail is moved to the journal. The database
+    /// then restarts as a slave, which rolls that tail back.
     ///
     /// Failover Rule 4: waiting commits are rolled back, never released.
     package var isDatabaseStillSlave: Bool { phase == .shipping || phase == .applying }

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// Decides whether a starting node leads without an election: the node that bootstraps a cluster, or the master of one without elections.
+/// Decides whether a starting node leads without an election: the node that bootstraps a cluster, or the master of one
+/// without elections.
 package struct UnelectedLeadership: Equatable, Sendable {
     /// The node's settings make it the master.
     package let isBootstrapNode: Bool
@@ -10,12 +11,20 @@ package struct UnelectedLeadership: Equatable, Sendable {
     package let hardState: HardState
     /// Other nodes may have received transactions from this node that its own disk has lost.
     package let mayHaveLostSentWrites: Bool
-    /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another master.
+    /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another
+    /// master.
     package let othersMayElect: Bool
     /// It is not known yet whether the cluster committed the node's last writes as master.
     package let hasInDoubtWrites: Bool
 
-    package init(isBootstrapNode: Bool, wrote: Bool, hardState: HardState, mayLackWhatItSent: Bool, othersMayElect: Bool, isUnsettled: Bool) {
+    package init(
+        isBootstrapNode: Bool,
+        wrote: Bool,
+        hardState: HardState,
+        mayLackWhatItSent: Bool,
+        othersMayElect: Bool,
+        isUnsettled: Bool
+    ) {
         self.isBootstrapNode = isBootstrapNode
         self.wasMaster = wrote
         self.hardState = hardState
@@ -24,7 +33,8 @@ package struct UnelectedLeadership: Equatable, Sendable {
         self.hasInDoubtWrites = isUnsettled
     }
 
-    /// Whether the node may lead. Check again after asking the other members for a later epoch: a member list may have arrived meanwhile.
+    /// Whether the node may lead. Check again after asking the other members for a later epoch: a member list may have
+    /// arrived meanwhile.
     package func isAllowed(_ own: NodeID, _ memberSet: MemberSet, _ rules: ElectionRules) -> Bool {
         // A node that was removed from the cluster, or is not a voter, cannot be its master.
         guard !memberSet.isKnown || memberSet.member(own)?.kind == .voter else { return false }

@@ -2,8 +2,9 @@ package import ClusterModel
 
 /// Flow control: computes the rate of commits at which the best electable slave keeps its backlog within a time limit.
 ///
-/// The quota is that slave's measured rate, corrected in proportion to the distance of its backlog from half the limit. A slave that has
-/// stopped applying is left out, because fewer writes would not help it, and a cluster must not stop for it.
+/// The quota is that slave's measured rate, corrected in proportion to the distance of its backlog from half the limit.
+/// A slave that has stopped applying is left out, because fewer writes would not help it, and a cluster must not stop
+/// for it.
 package struct ApplyLagController: Sendable {
     package struct Quota: Equatable, Sendable {
         package let commitsPerSecond: Double
@@ -48,7 +49,13 @@ package struct ApplyLagController: Sendable {
     ///   - applied: the last applied sequence number of each slave that could be elected.
     ///   - queuedMs: see `WriteAdmission.queuedMs`.
     ///   - limitMs: 0 disables the quota.
-    package mutating func update(committed: UInt64, applied: [NodeID: UInt64], queuedMs: Int = 0, limitMs: Int, nowMs: Int) {
+    package mutating func update(
+        committed: UInt64,
+        applied: [NodeID: UInt64],
+        queuedMs: Int = 0,
+        limitMs: Int,
+        nowMs: Int
+    ) {
         // Until the delayed writes have run, a small backlog proves nothing.
         if quota != nil, queuedMs >= limitMs / 4 { laggedAtMs = nowMs }
         let elapsedMs = Double(nowMs - (updatedAtMs ?? nowMs))
@@ -74,7 +81,8 @@ package struct ApplyLagController: Sendable {
         quota = limitMs > 0 ? nextQuota(limitMs: Double(limitMs), nowMs: nowMs) : nil
     }
 
-    /// The time that the slave needs for its backlog at its recent speed. Nil if it cannot be elected, or its speed is unknown.
+    /// The time that the slave needs for its backlog at its recent speed. Nil if it cannot be elected, or its speed is
+    /// unknown.
     package func backlogMs(of id: NodeID) -> Double? {
         guard let slave = slaves[id] else { return nil }
         guard slave.applied < committed else { return 0 }
@@ -82,11 +90,18 @@ package struct ApplyLagController: Sendable {
     }
 
     private mutating func nextQuota(limitMs: Double, nowMs: Int) -> Quota? {
-        // A slave whose speed is not known yet may be the best one, but only briefly, because the others fall behind meanwhile.
-        let working = slaves.filter { nowMs - $1.movedAtMs < ($1.perSecond > 0 ? Self.stalledAfterMs : Self.firstProgressMs) }.keys.sorted()
-        guard let (id, lagMs) = working.map({ ($0, backlogMs(of: $0) ?? 0) }).min(by: { $0.1 < $1.1 }), let best = slaves[id] else { return nil }
+        // A slave whose speed is not known yet may be the best one, but only briefly, because the others fall behind
+        // meanwhile.
+        let working = slaves.filter {
+            nowMs - $1.movedAtMs < ($1.perSecond > 0 ? Self.stalledAfterMs : Self.firstProgressMs)
+        }.keys.sorted()
+        guard let (id, lagMs) = working.map({ ($0, backlogMs(of: $0) ?? 0) }).min(by: { $0.1 < $1.1 }),
+            let best = slaves[id]
+        else { return nil }
         // At the start of a burst, a slave's speed is underestimated. Its backlog counts only if a part of it is old.
-        let isLagging = lagMs >= limitMs / 4 && best.applied < recentCommits[0].sequence && Double(nowMs - recentCommits[0].atMs) >= limitMs / 8
+        let isLagging =
+            lagMs >= limitMs / 4 && best.applied < recentCommits[0].sequence
+            && Double(nowMs - recentCommits[0].atMs) >= limitMs / 8
         if isLagging { laggedAtMs = nowMs }
         guard isLagging || quota != nil && nowMs - laggedAtMs < Self.releaseAfterMs else { return nil }
         let factor = max(Self.factorMin, 1 + (limitMs / 2 - lagMs) / limitMs)

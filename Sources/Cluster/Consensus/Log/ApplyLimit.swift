@@ -7,7 +7,8 @@ package struct ApplyLimit: Equatable, Sendable {
 
     package init() {}
 
-    /// Records the commit position that a leader reported over a link whose logs were matched. Returns false if it did not advance.
+    /// Records the commit position that a leader reported over a link whose logs were matched. Returns false if it did
+    /// not advance.
     ///
     /// The limit never decreases, even if a leader that does not know the commit position yet reports a lower one.
     package mutating func raiseCommitLimit(_ new: CommitLimit, applied: Position) -> Bool {
@@ -24,7 +25,8 @@ package struct ApplyLimit: Equatable, Sendable {
         if case .upTo(let old) = commitLimit, old >= position { commitLimit = .upTo(position) }
     }
 
-    /// Limits applying to what is already written. The old leader may have committed without waiting for acks, but the next one may wait.
+    /// Limits applying to what is already written. The old leader may have committed without waiting for acks, but the
+    /// next one may wait.
     package mutating func linkEnded(written: Position) {
         if commitLimit == .all { commitLimit = .upTo(written) }
     }
@@ -35,7 +37,8 @@ package struct ApplyLimit: Equatable, Sendable {
     package func lastApplicablePosition(written: Position, durable: Position) -> Position {
         switch commitLimit {
         case .all: written
-        // Apply only durable entries, even if more are committed: a database that is ahead of its journal leaves a gap in the journal.
+        // Apply only durable entries, even if more are committed: a database that is ahead of its journal leaves a gap
+        // in the journal.
         case .upTo(let position): min(position, durable)
         }
     }

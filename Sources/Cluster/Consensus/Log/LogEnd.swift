@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The last entry of a log, ordered as elections require: by the epoch in which it was written, then by sequence number.
+/// The last entry of a log, ordered as elections require: by the epoch in which it was written, then by sequence
+/// number.
 ///
 /// Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, 5.4.1.
 package struct LogEnd: Hashable, Codable, Sendable, Comparable, CustomStringConvertible {

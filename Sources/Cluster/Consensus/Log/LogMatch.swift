@@ -6,7 +6,8 @@ package enum LogMatch: Equatable, Sendable {
     case same
     /// Durably truncate the journal after this position before appending any of the leader's entries.
     case cut(to: Position)
-    /// The follower's database has applied transactions that are not in the leader's log. Truncation cannot repair that.
+    /// The follower's database has applied transactions that are not in the leader's log. Truncation cannot repair
+    /// that.
     case diverged(common: Position, applied: Position)
 
     /// - Parameters:

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// Decides when a log that lost acknowledged entries counts as complete again, even if it stays shorter because no node has those entries.
+/// Decides when a log that lost acknowledged entries counts as complete again, even if it stays shorter because no node
+/// has those entries.
 package struct LostTailRecovery: Equatable, Sendable {
     /// The end of the leader's log as first reported over the current link.
     private var catchUpTarget: Position?
@@ -9,8 +10,8 @@ package struct LostTailRecovery: Equatable, Sendable {
 
     package mutating func linkEnded() { catchUpTarget = nil }
 
-    /// Whether the node has caught up far enough to forget its lost entries. Call this when the local log grows, and when a leader reports
-    /// its position after the two logs were matched.
+    /// Whether the node has caught up far enough to forget its lost entries. Call this when the local log grows, and
+    /// when a leader reports its position after the two logs were matched.
     ///
     /// - Parameters:
     ///   - leaderEnd: The end of the leader's log, as last reported.

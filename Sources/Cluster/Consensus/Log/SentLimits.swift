@@ -2,8 +2,8 @@ package import ClusterModel
 
 /// What a master knows about the transactions that it has not sent to a slave.
 ///
-/// A master that resumes its epoch continues its GTIDs. If its machine has been reverted to a snapshot, it issues some of them again, and only
-/// this knowledge tells a slave's transactions from the new ones.
+/// A master that resumes its epoch continues its GTIDs. If its machine has been reverted to a snapshot, it issues some
+/// of them again, and only this knowledge tells a slave's transactions from the new ones.
 package struct SentLimits: Equatable, Sendable {
     /// The slave has not received any later transaction of that writer from this data directory.
     private var limits: [NodeID: GTID] = [:]
@@ -24,14 +24,19 @@ package struct SentLimits: Equatable, Sendable {
     ///
     /// - Parameter ends: the last GTID of each writer of the slave's log. It is empty if the slave has a new database.
     package mutating func admit(_ id: NodeID, ends: [GTID]) -> Bool {
-        if let limit = limits[id], ends.contains(where: { $0.serverID == limit.serverID && $0.sequence > limit.sequence }) { forked.insert(id) }
+        if let limit = limits[id],
+            ends.contains(where: { $0.serverID == limit.serverID && $0.sequence > limit.sequence })
+        {
+            forked.insert(id)
+        }
         guard !forked.contains(id) || ends.isEmpty else { return false }
         (limits[id], overall) = (nil, nil)
         forked.remove(id)
         return true
     }
 
-    /// Returns the position up to which this former master's log is really the same as its leader's, which has the same GTIDs up to `common`.
+    /// Returns the position up to which this former master's log is really the same as its leader's, which has the same
+    /// GTIDs up to `common`.
     package func commonPosition(_ common: Position) -> Position {
         guard let limit = forked.compactMap({ limits[$0] }).min(by: { $0.sequence < $1.sequence }) ?? overall,
             common.gtid?.serverID == limit.serverID, common.sequence > limit.sequence
@@ -41,7 +46,9 @@ package struct SentLimits: Equatable, Sendable {
 
     /// Each slave has a word `id:gtid`, which ends with `:forked` if it is. The overall limit is `all:gtid`.
     package var text: String {
-        let slaves: [String] = limits.sorted { $0.key < $1.key }.map { "\($0):\($1)" + (forked.contains($0) ? ":forked" : "") }
+        let slaves: [String] = limits.sorted { $0.key < $1.key }.map {
+            "\($0):\($1)" + (forked.contains($0) ? ":forked" : "")
+        }
         return (slaves + (overall.map { ["all:\($0)"] } ?? [])).joined(separator: " ")
     }
 

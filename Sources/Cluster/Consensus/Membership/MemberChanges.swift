@@ -1,16 +1,20 @@
 package import ClusterModel
 
-/// The master's membership state machine: it bootstraps the member list, and admits, promotes, demotes and removes nodes.
+/// The master's membership state machine: it bootstraps the member list, and admits, promotes, demotes and removes
+/// nodes.
 ///
 ///     start() ── bootstrap, or an elected leader reissues the list ──► admit, promote, remove, in any order
 ///
-/// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is bootstrapped.
+/// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is
+/// bootstrapped.
 ///
-/// A node votes according to the list that it has, even an old one. So after a change that disables elections, the master still waits for a
-/// majority until a majority has stored the new list, and so refuses candidates with the old one. `othersMayElect` tracks this, and is persisted on the master.
+/// A node votes according to the list that it has, even an old one. So after a change that disables elections, the
+/// master still waits for a majority until a majority has stored the new list, and so refuses candidates with the old
+/// one. `othersMayElect` tracks this, and is persisted on the master.
 package struct MemberChanges: Sendable {
     package enum Action: Equatable, Sendable {
-        /// Persist the list on the master before any other action and before responding. If that fails, nothing has changed.
+        /// Persist the list on the master before any other action and before responding. If that fails, nothing has
+        /// changed.
         case install(MemberList)
         /// Distribute the list to all members, and to the components of this node that count quorums.
         case distributeList
@@ -31,7 +35,13 @@ package struct MemberChanges: Sendable {
         /// See `ConfigurationWriter.isOnQuorum`.
         package var isConfigurationOnQuorum: Bool = true
 
-        package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>, isServing: Bool = false) {
+        package init(
+            rules: ElectionRules,
+            quorum: QuorumTracker,
+            logEnd: Position,
+            present: Set<NodeID>,
+            isServing: Bool = false
+        ) {
             self.isServing = isServing
             self.rules = rules
             self.quorum = quorum
@@ -47,7 +57,8 @@ package struct MemberChanges: Sendable {
     private var reconfiguration: Reconfiguration?
     /// The nodes that are known to have stored the current list.
     package private(set) var installedBy: Set<NodeID> = []
-    /// The list disabled elections, and some voters may not have it yet. The master must persist this flag before the list.
+    /// The list disabled elections, and some voters may not have it yet. The master must persist this flag before the
+    /// list.
     package private(set) var othersMayElect: Bool
 
     /// Creates the state machine for a node that became leader of `epoch`.
@@ -57,17 +68,27 @@ package struct MemberChanges: Sendable {
     ///   - marker: The epoch's first entry. Ignored in a cluster without elections.
     ///   - othersMayElect: The persisted value of the flag.
     package static func start(
-        own: Member, epoch: Epoch, list: MemberList, rules: ElectionRules, marker: Position, othersMayElect: Bool = false
+        own: Member,
+        epoch: Epoch,
+        list: MemberList,
+        rules: ElectionRules,
+        marker: Position,
+        othersMayElect: Bool = false
     ) -> (MemberChanges, [Action]) {
         let known = list.memberSet.member(own.id)
-        precondition(!list.memberSet.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
+        precondition(
+            !list.memberSet.isKnown || known?.uuid == own.uuid,
+            "a master is in its member list, or bootstraps it"
+        )
         let elects = rules.allowsElections(list.memberSet)
         if known != nil, elects || othersMayElect {
             // The master's address may have changed, too.
             let members = list.memberSet.members.map {
                 $0.id == own.id ? Member(id: own.id, uuid: own.uuid, address: own.address, kind: $0.kind) : $0
             }
-            let moved = list.with(MemberSet(stamp: list.memberSet.stamp, members: members, policy: list.memberSet.policy))
+            let moved = list.with(
+                MemberSet(stamp: list.memberSet.stamp, members: members, policy: list.memberSet.policy)
+            )
             var new = MemberChanges(own: own, epoch: epoch, list: moved)
             new.othersMayElect = !elects
             let actions = new.beginReconfiguring(moved, marker: marker)
@@ -100,8 +121,10 @@ package struct MemberChanges: Sendable {
     private func nextConfiguration(_ members: [Member], policy: QuorumPolicy? = nil) -> MemberSet {
         let old = memberSet.stamp
         return MemberSet(
-            stamp: MemberSetStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members,
-            policy: policy ?? memberSet.policy)
+            stamp: MemberSetStamp(epoch: max(epoch, old.epoch), version: old.version + 1),
+            members: members,
+            policy: policy ?? memberSet.policy
+        )
     }
 
     /// Switches to the reconfiguration protocol that automatic elections require.
@@ -114,7 +137,8 @@ package struct MemberChanges: Sendable {
 
     // MARK: Changing
 
-    /// Applies the election settings, which may have changed. Call this before each membership change, and perform the returned actions.
+    /// Applies the election settings, which may have changed. Call this before each membership change, and perform the
+    /// returned actions.
     package mutating func reviewElectionRules(_ facts: ClusterView) -> [Action] {
         let elects = facts.rules.allowsElections(memberSet)
         if elects || memberSet.isMajority(installedBy) { othersMayElect = false }
@@ -130,7 +154,8 @@ package struct MemberChanges: Sendable {
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
     }
 
-    /// Takes the next step that is safe toward the master's own `replication.acks`. A change passes through a list with both values.
+    /// Takes the next step that is safe toward the master's own `replication.acks`. A change passes through a list with
+    /// both values.
     package mutating func reviewAcks(_ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
         var policy: QuorumPolicy = memberSet.policy
         let wanted: CommitAcks = facts.rules.ownAcks
@@ -154,21 +179,32 @@ package struct MemberChanges: Sendable {
             return facts.isServing && facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count)
         }
         guard copies < required else { return true }
-        // Commits may do with fewer copies once no node can be elected on the former promise. Only an operator promotes a voter that is away.
+        // Commits may do with fewer copies once no node can be elected on the former promise. Only an operator promotes
+        // a voter that is away.
         let couldElect: Bool = voters.count >= 3 && memberSet.allowsFailover(copies: required, mayLoseWrites: false)
-        return installedBy.isSuperset(of: voters.intersection(facts.connectedNodes)) && (!couldElect || memberSet.isMajority(installedBy))
+        return installedBy.isSuperset(of: voters.intersection(facts.connectedNodes))
+            && (!couldElect || memberSet.isMajority(installedBy))
     }
 
     /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
-    package mutating func admit(_ applicant: JoinRequest, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
+    package mutating func admit(_ applicant: JoinRequest, _ facts: ClusterView) throws(MembershipRefusal) -> (
+        Member, [Action]
+    ) {
         let member = try list.memberEntry(applicant, by: ownMember)
         guard memberSet.member(member.id) != member else { return (member, []) }
         if member.kind == .witness, memberSet.witness == nil { try checkWitnessMayJoin() }
-        return (member, try changeMembers(to: memberSet.members.filter { $0.id != member.id } + [member], list.removedMembers, facts))
+        return (
+            member,
+            try changeMembers(
+                to: memberSet.members.filter { $0.id != member.id } + [member],
+                list.removedMembers,
+                facts
+            )
+        )
     }
 
-    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. Until a majority stores the list, a later master could
-    /// assign the same ID to another new node.
+    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. Until a majority stores the list, a
+    /// later master could assign the same ID to another new node.
     package func maySendID(to applicant: JoinRequest) -> Bool {
         reconfiguration == nil || applicant.requestedID != nil || memberSet.isMajority(installedBy)
     }
@@ -188,25 +224,40 @@ package struct MemberChanges: Sendable {
         guard id != ownMember.id, let member = memberSet.member(id) else { throw .unknownNode(id) }
         if member.kind == .voter { try checkVoterMayLeave(id, facts) }
         let gone = MemberList.RemovedMember(uuid: member.uuid, id: id, address: member.address.description)
-        return (member, try changeMembers(to: memberSet.members.filter { $0.id != id }, list.removedMembers + [gone], facts))
+        return (
+            member, try changeMembers(to: memberSet.members.filter { $0.id != id }, list.removedMembers + [gone], facts)
+        )
     }
 
     /// Makes a voter a learner. For the quorums, that is the same change as its removal.
     package mutating func demote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
         guard id != ownMember.id, memberSet.member(id)?.kind == .voter else { return [] }
         try checkVoterMayLeave(id, facts)
-        return try changeMembers(to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts)
+        return try changeMembers(
+            to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 },
+            list.removedMembers,
+            facts
+        )
     }
 
-    /// Carries out an operator's choice in one change, so that a refusal leaves nothing to take effect later. A vote follows once the node has caught up.
-    package mutating func setVote(of id: NodeID, to votes: Bool, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard let member = memberSet.member(id), member.kind != .witness, votes || id != ownMember.id else { throw .unknownNode(id) }
+    /// Carries out an operator's choice in one change, so that a refusal leaves nothing to take effect later. A vote
+    /// follows once the node has caught up.
+    package mutating func setVote(of id: NodeID, to votes: Bool, _ facts: ClusterView) throws(MembershipRefusal)
+        -> [Action]
+    {
+        guard let member = memberSet.member(id), member.kind != .witness, votes || id != ownMember.id else {
+            throw .unknownNode(id)
+        }
         var policy: QuorumPolicy = memberSet.policy
         if votes { policy.nonVoters.remove(id) } else { policy.nonVoters.insert(id) }
         guard policy != memberSet.policy else { return [] }
         if member.kind == .voter { try checkVoterMayLeave(id, facts) }
         return try changeMembers(
-            to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 }, list.removedMembers, facts, policy: policy)
+            to: memberSet.members.map { $0.id == id ? $0.withKind(.learner) : $0 },
+            list.removedMembers,
+            facts,
+            policy: policy
+        )
     }
 
     private func checkVoterMayLeave(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) {
@@ -219,27 +270,37 @@ package struct MemberChanges: Sendable {
         guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
     }
 
-    /// Promotes a learner that has caught up (`CatchUpRounds`) to voter. If this returns a `requireCopies` action, perform it and call this
-    /// method again.
+    /// Promotes a learner that has caught up (`CatchUpRounds`) to voter. If this returns a `requireCopies` action,
+    /// perform it and call this method again.
     ///
-    /// Every acknowledged write must already have the number of copies that the new voters require. The learner need not have one of them.
+    /// Every acknowledged write must already have the number of copies that the new voters require. The learner need
+    /// not have one of them.
     package mutating func promote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
-        guard let member = memberSet.member(id), member.kind == .learner, !memberSet.policy.nonVoters.contains(id) else { return [] }
+        guard let member = memberSet.member(id), member.kind == .learner, !memberSet.policy.nonVoters.contains(id)
+        else { return [] }
         guard memberSet.witness == nil else { throw .notYet(.blockedByWitness) }
         if let refusal = reconfiguration?.reasonToWait(facts.quorum) { throw .notYet(refusal) }
         let voters = Set(memberSet.dataVoters + [id])
         let copies = facts.rules.requiredCopies(memberSet, voters: voters.count)
-        // Commits first adopt the new quorum, which implies the present one. It does not imply the in-sync set of a witness that has just
-        // been removed, unless that is the master alone.
-        if facts.quorum.requiredCopies < copies, facts.quorum.requiredCopies < 2 || memberSet.dataVoters.allSatisfy(facts.quorum.counts) {
+        // Commits first adopt the new quorum, which implies the present one. It does not imply the in-sync set of a
+        // witness that has just been removed, unless that is the master alone.
+        if facts.quorum.requiredCopies < copies,
+            facts.quorum.requiredCopies < 2 || memberSet.dataVoters.allSatisfy(facts.quorum.counts)
+        {
             return [.requireCopies(voters: voters, copies: copies)]
         }
-        guard facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count) else { throw .notYet(.logNotCommitted) }
-        return try changeMembers(to: memberSet.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
+        guard facts.quorum.copiesOfWatermark(among: voters) >= min(copies, voters.count) else {
+            throw .notYet(.logNotCommitted)
+        }
+        return try changeMembers(
+            to: memberSet.members.map { $0.id == id ? $0.withKind(.voter) : $0 },
+            list.removedMembers,
+            facts
+        )
     }
 
-    /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the responsive nodes that want a vote. If so, the
-    /// caller must restore the quorum of the current voters.
+    /// Whether commits still count a learner whose promotion was abandoned. `candidates` are the responsive nodes that
+    /// want a vote. If so, the caller must restore the quorum of the current voters.
     package func countsAbandonedLearner(_ quorum: QuorumTracker, candidates: Set<NodeID>) -> Bool {
         let promotable: Set<NodeID> = candidates.subtracting(memberSet.policy.nonVoters)
         return memberSet.members.contains { $0.kind == .learner && quorum.counts($0.id) && !promotable.contains($0.id) }
@@ -252,7 +313,11 @@ package struct MemberChanges: Sendable {
     }
 
     private mutating func changeMembers(
-        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView, split changed: Split? = nil, policy: QuorumPolicy? = nil
+        to members: [Member],
+        _ removed: [MemberList.RemovedMember],
+        _ facts: ClusterView,
+        split changed: Split? = nil,
+        policy: QuorumPolicy? = nil
     ) throws(MembershipRefusal) -> [Action] {
         let split: Split? = changed ?? list.split
         let isForced: Bool =
@@ -266,7 +331,10 @@ package struct MemberChanges: Sendable {
             adoptList(list)
             return [.install(self.list), .distributeList]
         }
-        guard facts.isConfigurationOnQuorum || MemberSet(stamp: memberSet.stamp, members: members).voters == memberSet.voters else {
+        guard
+            facts.isConfigurationOnQuorum
+                || MemberSet(stamp: memberSet.stamp, members: members).voters == memberSet.voters
+        else {
             throw .notYet(.notInstalled)
         }
         do throws(Reconfiguration.Refusal) {
@@ -280,8 +348,8 @@ package struct MemberChanges: Sendable {
         return [.install(list), .distributeList]
     }
 
-    /// Clears `othersMayElect` when the removal of a witness has left no earlier list able to elect a leader. The caller must persist the
-    /// flag before the next change.
+    /// Clears `othersMayElect` when the removal of a witness has left no earlier list able to elect a leader. The
+    /// caller must persist the flag before the next change.
     package mutating func oldListsCannotElect() { othersMayElect = false }
 
     /// A node has stored the list with this stamp.

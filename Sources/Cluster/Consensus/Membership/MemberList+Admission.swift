@@ -58,7 +58,9 @@ extension MemberList {
         precondition(contains(master), "a cluster is bootstrapped before it admits nodes")
         let uuid = applicant.uuid
         guard uuid != master.uuid else { throw .isMaster }
-        guard Self.isValidField(uuid), Self.isValidField(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
+        guard Self.isValidField(uuid), Self.isValidField(applicant.address),
+            let address = NodeAddress(applicant.address)
+        else { throw .unwritable }
         if let gone = removedMembers.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
         if let known = memberSet.members.first(where: { $0.uuid == uuid }) {
             guard split?.excluded.contains(known.id) != true else { throw .excluded }
@@ -74,7 +76,8 @@ extension MemberList {
     }
 
     private func allocateID(_ wanted: NodeID?) throws(MembershipRefusal) -> NodeID {
-        let taken = memberSet.members.map { ($0.id, $0.address.description) } + removedMembers.map { ($0.id, $0.address) }
+        let taken =
+            memberSet.members.map { ($0.id, $0.address.description) } + removedMembers.map { ($0.id, $0.address) }
         if let wanted, wanted > .max { throw .noSuchID(wanted) }
         if let wanted, let (_, other) = taken.first(where: { $0.0 == wanted }) { throw .idTaken(wanted, by: other) }
         let next = NodeID(rawValue: (taken.map(\.0.rawValue).max() ?? 0) + 1).flatMap { $0 <= .max ? $0 : nil }
@@ -84,6 +87,8 @@ extension MemberList {
 
     private static func isValidField(_ text: String) -> Bool {
         !text.isEmpty && text.utf8.count <= fieldBytesMax
-            && text.unicodeScalars.allSatisfy { $0.value > 0x20 && !(0x7F...0x9F).contains($0.value) && !$0.properties.isWhitespace }
+            && text.unicodeScalars.allSatisfy {
+                $0.value > 0x20 && !(0x7F...0x9F).contains($0.value) && !$0.properties.isWhitespace
+            }
     }
 }

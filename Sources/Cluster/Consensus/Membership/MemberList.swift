@@ -17,7 +17,8 @@ package struct MemberList: Hashable, Sendable {
 
     package let memberSet: MemberSet
     package let removedMembers: [RemovedMember]
-    /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have the list.
+    /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have
+    /// the list.
     package let isFromForcedPromotion: Bool
     /// The last forced promotion in this list's past.
     package let split: Split?
@@ -39,7 +40,8 @@ package struct MemberList: Hashable, Sendable {
     /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
     package func contains(_ member: Member) -> Bool { memberSet.member(member.id)?.uuid == member.uuid }
 
-    /// Rejects a peer that claims this node's own ID, a member's ID with another UUID, or an ID that a known list does not contain.
+    /// Rejects a peer that claims this node's own ID, a member's ID with another UUID, or an ID that a known list does
+    /// not contain.
     package func acceptsPeer(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
         id != own && memberSet.member(id).map { $0.uuid == uuid } ?? !memberSet.isKnown
     }
@@ -62,8 +64,8 @@ package struct NodeIdentity: Hashable, Sendable {
 
 /// The reason that a member list is invalid, or does not belong to this node's cluster.
 ///
-/// Votes and copies are counted by node ID, which is safe only if each ID denotes the same data directory on every node. So every list is
-/// validated when it is read from disk or received from another node.
+/// Votes and copies are counted by node ID, which is safe only if each ID denotes the same data directory on every
+/// node. So every list is validated when it is read from disk or received from another node.
 package enum MemberListError: Error, Equatable, Sendable {
     case duplicateID(NodeID)
     case duplicateUUID(NodeID, NodeID)
@@ -94,7 +96,9 @@ extension MemberList {
                 if other.id == member.id { return .duplicateID(member.id) }
                 if other.uuid == member.uuid { return .duplicateUUID(other.id, member.id) }
             }
-            if removedMembers.contains(where: { $0.id == member.id || $0.uuid == member.uuid }) { return .removedAndMember(member.id) }
+            if removedMembers.contains(where: { $0.id == member.id || $0.uuid == member.uuid }) {
+                return .removedAndMember(member.id)
+            }
         }
         let witnesses = members.filter { $0.kind == .witness }
         if witnesses.count > 1 { return .twoWitnesses(witnesses[0].id, witnesses[1].id) }

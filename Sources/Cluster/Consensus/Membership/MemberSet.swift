@@ -57,7 +57,10 @@ package struct MemberSet: Hashable, Sendable {
 
     package init(stamp: MemberSetStamp, members: [Member], policy: QuorumPolicy = QuorumPolicy()) {
         self.stamp = stamp
-        self.policy = QuorumPolicy(acks: policy.acks, nonVoters: policy.nonVoters.intersection(members.filter { $0.kind == .learner }.map(\.id)))
+        self.policy = QuorumPolicy(
+            acks: policy.acks,
+            nonVoters: policy.nonVoters.intersection(members.filter { $0.kind == .learner }.map(\.id))
+        )
         self.members = members.sorted { $0.id < $1.id }
         voters = self.members.filter { $0.kind != .learner }.map(\.id)
         dataVoters = self.members.filter { $0.kind == .voter }.map(\.id)
@@ -72,18 +75,24 @@ package struct MemberSet: Hashable, Sendable {
     package var majoritySize: Int { voters.count / 2 + 1 }
 
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
-    package func isMajority(_ nodes: Set<NodeID>) -> Bool { voters.count { nodes.contains($0) } >= majoritySize && !voters.isEmpty }
+    package func isMajority(_ nodes: Set<NodeID>) -> Bool {
+        voters.count { nodes.contains($0) } >= majoritySize && !voters.isEmpty
+    }
 
     /// Returns the same members with the next version number, as issued by the leader of `epoch`.
     package func restamped(in epoch: Epoch) -> MemberSet {
         MemberSet(stamp: MemberSetStamp(epoch: epoch, version: stamp.version + 1), members: members, policy: policy)
     }
 
-    /// Whether automatic failover is allowed, given that the old leader acknowledged each write only after `copies` nodes had stored it.
+    /// Whether automatic failover is allowed, given that the old leader acknowledged each write only after `copies`
+    /// nodes had stored it.
     ///
-    /// Failover Rule 6: every voting majority must include a node that stores the write. Otherwise acknowledged writes can be lost, which
-    /// requires the operator's consent. A witness counts as a voter but stores nothing, so it never counts as a copy.
-    package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool { mayLoseWrites || copies + majoritySize > voters.count }
+    /// Failover Rule 6: every voting majority must include a node that stores the write. Otherwise acknowledged writes
+    /// can be lost, which requires the operator's consent. A witness counts as a voter but stores nothing, so it never
+    /// counts as a copy.
+    package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool {
+        mayLoseWrites || copies + majoritySize > voters.count
+    }
 }
 
 extension MemberSetStamp {

@@ -1,8 +1,9 @@
 /// Decides what a node with an empty data directory does, if all nodes start from the same list of peers.
 ///
-/// Only the founder, which is the first in sorted order of the peers that vote, may bootstrap a cluster. It does so after every other peer has said in two consecutive
-/// rounds, from the same process, that it is empty too. A process never says so again once it has begun to join. All peers were therefore
-/// empty at one instant between the rounds, and no earlier cluster has a member left, even if the founder has lost its own data.
+/// Only the founder, which is the first in sorted order of the peers that vote, may bootstrap a cluster. It does so
+/// after every other peer has said in two consecutive rounds, from the same process, that it is empty too. A process
+/// never says so again once it has begun to join. All peers were therefore empty at one instant between the rounds, and
+/// no earlier cluster has a member left, even if the founder has lost its own data.
 package struct PeerBootstrap: Equatable, Sendable {
     package enum Answer: Equatable, Sendable {
         /// The peer has no data, has the same list of peers, and is waiting for a cluster.
@@ -30,11 +31,16 @@ package struct PeerBootstrap: Equatable, Sendable {
         self.votes = votes
     }
 
-    /// - Parameter answers: one answer for each other peer, to questions that were asked after the previous round had ended.
+    /// - Parameter answers: one answer for each other peer, to questions that were asked after the previous round had
+    ///   ended.
     package mutating func roundEnded(_ answers: [Answer]) -> Decision {
         defer { previousAnswers = answers }
         if let member = answers.firstIndex(of: .member) { return .join(member) }
-        let isFounder: Bool = votes && answers.prefix(earlierPeerCount).allSatisfy { if case .empty(_, votes: false) = $0 { true } else { false } }
+        let isFounder: Bool =
+            votes
+            && answers.prefix(earlierPeerCount).allSatisfy {
+                if case .empty(_, votes: false) = $0 { true } else { false }
+            }
         return isFounder && answers == previousAnswers && !answers.contains(.undecided) ? .bootstrap : .wait
     }
 }

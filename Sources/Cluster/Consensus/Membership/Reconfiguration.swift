@@ -2,8 +2,9 @@ package import ClusterModel
 
 /// Changes the member set under one leader, one voter at a time.
 ///
-/// Source: Schultz, Dardik and Tripakis, 2021. A member set may be replaced once a majority of its voters has stored it in the leader's
-/// epoch, and a quorum of its voters stores every log entry that earlier member sets may have committed.
+/// Source: Schultz, Dardik and Tripakis, 2021. A member set may be replaced once a majority of its voters has stored it
+/// in the leader's epoch, and a quorum of its voters stores every log entry that earlier member sets may have
+/// committed.
 package struct Reconfiguration: Sendable {
     package enum Action: Equatable, Sendable {
         /// Persist the member set on the leader before it is sent or takes effect.
@@ -37,7 +38,9 @@ package struct Reconfiguration: Sendable {
     /// Starts a new leader's epoch by reissuing the same members under a new `MemberSetStamp`.
     ///
     /// - Parameter marker: The epoch's first entry, which is currently the last entry of the log.
-    package static func start(own: NodeID, epoch: Epoch, marker: Position, memberSet: MemberSet) -> (Reconfiguration, [Action]) {
+    package static func start(own: NodeID, epoch: Epoch, marker: Position, memberSet: MemberSet) -> (
+        Reconfiguration, [Action]
+    ) {
         var new = Reconfiguration(own: own, memberSet: memberSet, logEnd: marker)
         let actions = new.adopt(memberSet.restamped(in: epoch), logEnd: marker)
         return (new, actions)
@@ -64,10 +67,16 @@ package struct Reconfiguration: Sendable {
     /// Replaces the current members.
     ///
     /// - Parameter logEnd: The current end of the leader's log.
-    package mutating func propose(_ members: [Member], policy: QuorumPolicy? = nil, quorum: QuorumTracker, logEnd: Position) throws(Refusal)
+    package mutating func propose(
+        _ members: [Member],
+        policy: QuorumPolicy? = nil,
+        quorum: QuorumTracker,
+        logEnd: Position
+    ) throws(Refusal)
         -> [Action]
     {
-        // A change of an address or of the policy affects no vote, and may be needed before the current list can be stored or committed.
+        // A change of an address or of the policy affects no vote, and may be needed before the current list can be
+        // stored or committed.
         if !keepsAllMembers(members), let refusal = reasonToWait(quorum) { throw refusal }
         let stamp = MemberSetStamp(epoch: memberSet.stamp.epoch, version: memberSet.stamp.version + 1)
         let next = MemberSet(stamp: stamp, members: members, policy: policy ?? memberSet.policy)
@@ -79,18 +88,21 @@ package struct Reconfiguration: Sendable {
 
     private func keepsAllMembers(_ members: [Member]) -> Bool {
         members.count == memberSet.members.count
-            && members.allSatisfy { new in memberSet.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false }
+            && members.allSatisfy { new in
+                memberSet.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false
+            }
     }
 
-    /// A witness is added only after all data nodes vote, and removed only if failover is safe without it. While there is a witness, the
-    /// voting data nodes cannot change.
+    /// A witness is added only after all data nodes vote, and removed only if failover is safe without it. While there
+    /// is a witness, the voting data nodes cannot change.
     private func validateChange(witnessOf next: MemberSet, copies: Int) throws(Refusal) {
         switch (memberSet.witness, next.witness) {
         case (nil, nil): return
         case (let old, let new) where old == new || old == nil || new == nil:
             guard next.dataVoters == memberSet.dataVoters else { throw .blockedByWitness }
             if old == nil, next.dataVoters.count % 2 != 0 { throw .witnessNeedsEvenVoters }
-            // Without the witness, every majority must intersect the nodes that store the committed entries: the in-sync set.
+            // Without the witness, every majority must intersect the nodes that store the committed entries: the
+            // in-sync set.
             if new == nil, !next.allowsFailover(copies: copies, mayLoseWrites: false) { throw .logNotCommitted }
         default: throw .blockedByWitness
         }

@@ -9,7 +9,12 @@ package struct SiteMap: Equatable, Sendable {
     package let preferredSite: String?
 
     /// - Parameter defaultSite: the site of the nodes that `sites` leaves out.
-    package init(_ sites: [NodeID: String] = [:], defaultSite: String = "", nonVoters: Set<NodeID> = [], preferredSite: String? = nil) {
+    package init(
+        _ sites: [NodeID: String] = [:],
+        defaultSite: String = "",
+        nonVoters: Set<NodeID> = [],
+        preferredSite: String? = nil
+    ) {
         self.sites = sites
         self.defaultSite = defaultSite
         self.nonVoters = nonVoters
@@ -20,8 +25,10 @@ package struct SiteMap: Equatable, Sendable {
 
     package func isPreferred(_ id: NodeID) -> Bool { site(of: id) == preferredSite }
 
-    /// Whether the node lets a voter of the preferred site campaign first. The leader that has just failed is not worth the wait.
+    /// Whether the node lets a voter of the preferred site campaign first. The leader that has just failed is not worth
+    /// the wait.
     package func defersCampaign(of id: NodeID, in memberSet: MemberSet, lastLeader: NodeID?) -> Bool {
-        preferredSite != nil && !isPreferred(id) && memberSet.dataVoters.contains { $0 != lastLeader && isPreferred($0) }
+        preferredSite != nil && !isPreferred(id)
+            && memberSet.dataVoters.contains { $0 != lastLeader && isPreferred($0) }
     }
 }

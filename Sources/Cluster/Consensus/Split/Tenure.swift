@@ -13,6 +13,9 @@ package struct Tenure: Sendable {
         current = (epoch, sinceMs, nowMs)
     }
 
-    /// The time since the last break, or nil during a break. A suspended process makes no updates, so its pause is a break too.
-    package func servedMs(nowMs: Int) -> Int? { current.flatMap { nowMs - $0.lastMs <= gapMsMax ? nowMs - $0.sinceMs : nil } }
+    /// The time since the last break, or nil during a break. A suspended process makes no updates, so its pause is a
+    /// break too.
+    package func servedMs(nowMs: Int) -> Int? {
+        current.flatMap { nowMs - $0.lastMs <= gapMsMax ? nowMs - $0.sinceMs : nil }
+    }
 }

@@ -76,11 +76,18 @@ package struct TableRestoreRequest: Equatable, Codable, Sendable {
     package let history: String?
     /// The transactions that the replay leaves out.
     package let skipped: [GTID]
-    /// The tables whose rows the replay leaves out once they do not fit. Release 0.4.0 neither sends nor reads this field.
+    /// The tables whose rows the replay leaves out once they do not fit. Release 0.4.0 neither sends nor reads this
+    /// field.
     package var skippedTables: [QualifiedName]?
     package var keepsForeignKeys: Bool = false, keepsTriggers: Bool = false
 
-    package init(table: QualifiedName, copy: QualifiedName, target: RestoreTarget?, history: String?, skipped: [GTID] = []) {
+    package init(
+        table: QualifiedName,
+        copy: QualifiedName,
+        target: RestoreTarget?,
+        history: String?,
+        skipped: [GTID] = []
+    ) {
         self.skipped = skipped
         self.table = table
         self.copy = copy

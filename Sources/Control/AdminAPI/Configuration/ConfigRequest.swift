@@ -45,7 +45,8 @@ package struct ConfigChange: Equatable, Codable, Sendable {
     }
 }
 
-/// One step of the proof that all nodes read and write one repository: each writes an object, and then reads those of all.
+/// One step of the proof that all nodes read and write one repository: each writes an object, and then reads those of
+/// all.
 package struct RepositoryProbe: Equatable, Codable, Sendable {
     package enum Step: String, Codable, Sendable { case write, read, remove }
 

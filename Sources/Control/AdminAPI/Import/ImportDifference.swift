@@ -19,5 +19,7 @@ package struct ImportDifference: Equatable, Codable, Sendable {
     package var row: [String] { [name, source, cluster] }
 
     /// Whether one of the names is this difference's, or its beginning up to a colon.
-    package func isAmong(_ names: some Sequence<String>) -> Bool { names.contains { (name + ":").utf8.starts(with: ($0 + ":").utf8) } }
+    package func isAmong(_ names: some Sequence<String>) -> Bool {
+        names.contains { (name + ":").utf8.starts(with: ($0 + ":").utf8) }
+    }
 }

@@ -47,11 +47,11 @@ package struct ImportReport: Equatable, Codable, Sendable {
     package var fields: [(name: String, value: String)] {
         let all: KeyValuePairs<String, String?> = [
             "copied_bytes": copiedBytes?.description, "cutover_ms": cutoverMs?.description, "error": problem?.message,
-            "error_is_transient": problem?.isTransient.description, "lag_ms": lagMs?.description, "last_error": lastError,
-            "phase": phase.rawValue, "position": position, "reverse": isReverse ? "true" : nil,
+            "error_is_transient": problem?.isTransient.description, "lag_ms": lagMs?.description,
+            "last_error": lastError, "phase": phase.rawValue, "position": position, "reverse": isReverse ? "true" : nil,
             "seconds_left": secondsLeft?.description, "source": source, "source_writes": hasSourceWrites ? "true" : nil,
-            "step": step, "total_bytes": totalBytes?.description, "request": request, "copy_incomplete": isCopyIncomplete ? "true" : nil,
-            "comparison": comparison,
+            "step": step, "total_bytes": totalBytes?.description, "request": request,
+            "copy_incomplete": isCopyIncomplete ? "true" : nil, "comparison": comparison,
         ]
         return all.compactMap { name, value in value.map { (name, $0) } }
     }

@@ -7,7 +7,8 @@ package import NodeConfig
 import SystemIO
 import Telemetry
 
-/// `ddbnode backup enable`: proves a repository on every node, gives it to the cluster, and runs a first backup and drill.
+/// `ddbnode backup enable`: proves a repository on every node, gives it to the cluster, and runs a first backup and
+/// drill.
 package struct BackupEnabler {
     private let client: ClusterClient
     private let terminal: Terminal
@@ -34,7 +35,9 @@ package struct BackupEnabler {
         }
         let session: ConfigSession = try ConfigSession(client)
         try session.cluster.requireAllNodes { !$0.isWitness }
-        guard let master = session.cluster.master?.id else { throw CommandFailure("the cluster has no master now", .unavailable) }
+        guard let master = session.cluster.master?.id else {
+            throw CommandFailure("the cluster has no master now", .unavailable)
+        }
         let isInUse: Bool = session.reports[master]?[ClusterKeys.repository]?.value == location
         let (key, isNew): ([UInt8]?, Bool) = try chooseKey(of: master, isInUse: isInUse)
         var former: [String: String] = [:]
@@ -45,7 +48,8 @@ package struct BackupEnabler {
         do throws(CommandFailure) { try prove(changes, on: nodes) } catch {
             let kept: [String] = former.keys.filter { access[$0] == nil }.sorted()
             let advice: String =
-                "\nThe test used the cluster's \(kept.joined(separator: ", ")). " + "To drop them, first run ddbnode config unset backup.repository."
+                "\nThe test used the cluster's \(kept.joined(separator: ", ")). "
+                + "To drop them, first run ddbnode config unset backup.repository."
             throw CommandFailure(error.message + (kept.isEmpty ? "" : advice), error.code)
         }
         terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
@@ -53,23 +57,32 @@ package struct BackupEnabler {
         let keyPath: String? = try session.apply(changes)[master]?["backup.keyFile"]?.value
         let copy: String? = key == nil ? nil : wanted.keyFile ?? keyPath.map { "\($0) on node \(master)" }
         terminal.say(
-            copy.map { "Every node has the key. Keep a copy of \($0) outside the cluster: nothing can be restored without it." }
-                ?? "The repository stays unencrypted. A new location would get a key.")
+            copy.map {
+                "Every node has the key. Keep a copy of \($0) outside the cluster: nothing can be restored without it."
+            }
+                ?? "The repository stays unencrypted. A new location would get a key."
+        )
         do throws(CommandFailure) { try BackupClient(client, terminal).prove() } catch {
-            throw CommandFailure("backups are turned on, but \(error.message)\nCorrect that, and run the command again.")
+            throw CommandFailure(
+                "backups are turned on, but \(error.message)\nCorrect that, and run the command again."
+            )
         }
         terminal.result(
             ["The repository has a base backup, and a drill has restored it. Backups are on."],
             json: .object([
                 ("repository", .text(location)), ("encrypted", .boolean(key != nil)),
-                ("key_file", .text(key == nil ? nil : wanted.keyFile ?? keyPath)), ("nodes", .list(nodes.map { .number($0) })),
-            ]))
+                ("key_file", .text(key == nil ? nil : wanted.keyFile ?? keyPath)),
+                ("nodes", .list(nodes.map { .number($0) })),
+            ])
+        )
     }
 
     /// - Returns: the key, and whether `--key-file` has yet to be written.
     private func chooseKey(of master: Int, isInUse: Bool) throws(CommandFailure) -> ([UInt8]?, Bool) {
         if let path = wanted.keyFile, FileIO.exists(path) { return (try read(path), false) }
-        let existing: [UInt8]? = try client.send(.config(.backupKey), to: master)["key"].flatMap { Digests.decodedBase64($0) }
+        let existing: [UInt8]? = try client.send(.config(.backupKey), to: master)["key"].flatMap {
+            Digests.decodedBase64($0)
+        }
         guard existing == nil, !isInUse else { return (existing, true) }
         return (try randomSecret() + [0x0A], true)
     }
@@ -79,8 +92,9 @@ package struct BackupEnabler {
         let access: [String: String?] = [
             ClusterKeys.repository: location, "backup.endpoint": wanted.endpoint, "backup.region": wanted.region,
             "backup.accessKeyId": wanted.accessKeyID, "backup.serverSideEncryption": wanted.serverSideEncryption,
-            "backup.addressing": addressing?.rawValue, "backup.kmsKeyId": wanted.kmsKeyID, "backup.keyFile": key.map(Digests.base64),
-            "backup.secretKeyFile": secret.map(Digests.base64), "backup.caFile": try wanted.caFile.map(read).map(Digests.base64),
+            "backup.addressing": addressing?.rawValue, "backup.kmsKeyId": wanted.kmsKeyID,
+            "backup.keyFile": key.map(Digests.base64), "backup.secretKeyFile": secret.map(Digests.base64),
+            "backup.caFile": try wanted.caFile.map(read).map(Digests.base64),
         ]
         return access.merging(schedules) { $1 }.compactMapValues(\.self)
     }
@@ -88,7 +102,8 @@ package struct BackupEnabler {
     private func read(_ path: String) throws(CommandFailure) -> [UInt8] {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try FileIO.readAll(path, bytesMax: ClusterKeys.fileBytesMax) } catch {
-            let reason: String = error.code == EFBIG ? "it has more than \(ClusterKeys.fileBytesMax >> 10) KiB" : error.reason
+            let reason: String =
+                error.code == EFBIG ? "it has more than \(ClusterKeys.fileBytesMax >> 10) KiB" : error.reason
             throw CommandFailure("\(path) cannot be read: \(reason)", .usage)
         }
         guard let bytes, !bytes.isEmpty else { throw CommandFailure("\(path) is missing or empty", .usage) }
@@ -107,7 +122,9 @@ package struct BackupEnabler {
             var failures: [String] = []
             for node in nodes {
                 terminal.progress("testing the repository on node \(node)")
-                do throws(CommandFailure) { keys[node] = try send(step, to: node) } catch { failures.append("Node \(node): \(error.message)") }
+                do throws(CommandFailure) { keys[node] = try send(step, to: node) } catch {
+                    failures.append("Node \(node): \(error.message)")
+                }
             }
             guard failures.isEmpty else {
                 let head: String = "nothing was changed, because not every node can use \(location)"
@@ -117,7 +134,8 @@ package struct BackupEnabler {
         guard Set(keys.values).count > 1 else { return }
         throw CommandFailure(
             "nothing was changed, because the nodes' own configurations give them different keys; "
-                + "take backup.keyFile out of them, and reload the nodes")
+                + "take backup.keyFile out of them, and reload the nodes"
+        )
     }
 
     private func advice(for errors: String) -> [String] {
@@ -129,6 +147,7 @@ package struct BackupEnabler {
             ]
         }
         return errors.contains("Permission denied")
-            ? ["Mount the share on each machine, and give the directory to the node's user: chown ddbnode: \(location)"] : []
+            ? ["Mount the share on each machine, and give the directory to the node's user: chown ddbnode: \(location)"]
+            : []
     }
 }

@@ -28,11 +28,18 @@ struct ConfigSession {
 
     /// Returns the settings of the nodes that have the change. The others fetch it from the master.
     ///
-    /// - Parameter followsPromotion: whether the change must prevail over those that excluded nodes of release 0.3.0 make meanwhile.
-    @discardableResult func apply(_ change: ConfigChange, followsPromotion: Bool = false) throws(CommandFailure) -> [Int: ConfigReport] {
+    /// - Parameter followsPromotion: whether the change must prevail over those that excluded nodes of release 0.3.0
+    ///   make meanwhile.
+    @discardableResult func apply(_ change: ConfigChange, followsPromotion: Bool = false) throws(CommandFailure)
+        -> [Int: ConfigReport]
+    {
         guard let master = cluster.master else {
             throw CommandFailure(
-                "nothing was changed, because the cluster has no master, or no majority of the voting nodes answers; see ddbnode status", .unavailable
+                """
+                nothing was changed, because the cluster has no master, or no majority of the voting nodes answers; \
+                see ddbnode status
+                """,
+                .unavailable
             )
         }
         let revision: Int
@@ -46,20 +53,37 @@ struct ConfigSession {
                 revision = try applyToEachNode(change, master: master.id, followsPromotion: followsPromotion)
             }
         } catch {
-            if error.refusal == .noQuorum || error.refusal == .notMaster { throw CommandFailure(error.message, .unavailable) }
+            if error.refusal == .noQuorum || error.refusal == .notMaster {
+                throw CommandFailure(error.message, .unavailable)
+            }
             guard error.refusal == nil || error.refusal == .notReady else { throw error }
             throw CommandFailure(
-                "it is not known whether the change was made: \(error.message)\nRun the command again, or see ddbnode config get.", .unavailable)
+                """
+                it is not known whether the change was made: \(error.message)\nRun the command again, or see ddbnode \
+                config get.
+                """,
+                .unavailable
+            )
         }
         return awaitSettings(revision: revision, keys: Array(change.values.keys))
     }
 
-    private func applyToEachNode(_ change: ConfigChange, master: Int, followsPromotion: Bool) throws(CommandFailure) -> Int {
+    private func applyToEachNode(_ change: ConfigChange, master: Int, followsPromotion: Bool) throws(CommandFailure)
+        -> Int
+    {
         let voters: [Int] = cluster.members.filter(\.votes).map(\.id)
         let writer: ReleasedConfigWriter = ReleasedConfigWriter(
-            change, reports: reports, master: master, voters: voters, followsPromotion: followsPromotion)
+            change,
+            reports: reports,
+            master: master,
+            voters: voters,
+            followsPromotion: followsPromotion
+        )
         guard writer.hasQuorum else {
-            throw .refused(.noQuorum, "nothing was changed, because no majority of the voting nodes answers; see ddbnode status")
+            throw .refused(
+                .noQuorum,
+                "nothing was changed, because no majority of the voting nodes answers; see ddbnode status"
+            )
         }
         for (node, request) in writer.checks {
             do throws(CommandFailure) { _ = try client.settings(request, of: node) } catch {
@@ -67,12 +91,15 @@ struct ConfigSession {
             }
         }
         for (node, request) in writer.stores {
-            do throws(CommandFailure) { _ = try client.settings(request, of: node) } catch { if node == master { throw error } }
+            do throws(CommandFailure) { _ = try client.settings(request, of: node) } catch {
+                if node == master { throw error }
+            }
         }
         return writer.revision
     }
 
-    /// A slave applies a change when it has the document, and the transaction that ends a `SET GLOBAL` of the same option.
+    /// A slave applies a change when it has the document, and the transaction that ends a `SET GLOBAL` of the same
+    /// option.
     private func awaitSettings(revision: Int, keys: [String]) -> [Int: ConfigReport] {
         let deadline: ContinuousClock.Instant = .now + .seconds(Self.settleSeconds)
         var found: [Int: ConfigReport] = [:]
@@ -81,7 +108,8 @@ struct ConfigSession {
             while let report = try? client.settings(.get, of: node) {
                 if report.revision >= revision { found[node] = report }
                 let isBehind: Bool = keys.contains { key in
-                    report[key]?.isFromSetGlobal == true || report[key]?.state == .pending && found[master]?[key]?.state == .applied
+                    report[key]?.isFromSetGlobal == true
+                        || report[key]?.state == .pending && found[master]?[key]?.state == .applied
                 }
                 guard found[node] == nil || isBehind, ContinuousClock.now < deadline else { break }
                 SystemThread.pause(milliseconds: 50)
@@ -115,6 +143,8 @@ extension ClusterOverview {
     func requireAllNodes(where isNeeded: (Member) -> Bool = { _ in true }) throws(CommandFailure) {
         let absent: [Int] = members.filter { $0.state == nil && isNeeded($0) }.map(\.id)
         guard !absent.isEmpty else { return }
-        throw CommandFailure("nothing was changed, because this command needs every node; start or remove \(nodeList(absent)) first")
+        throw CommandFailure(
+            "nothing was changed, because this command needs every node; start or remove \(nodeList(absent)) first"
+        )
     }
 }

@@ -4,7 +4,9 @@ import SystemIO
 
 /// Returns 32 random bytes as hexadecimal digits.
 func randomSecret() throws(CommandFailure) -> [UInt8] {
-    do throws(Digests.RandomSourceError) { return Array(try Digests.randomHex(32).utf8) } catch { throw CommandFailure(error.description) }
+    do throws(Digests.RandomSourceError) { return Array(try Digests.randomHex(32).utf8) } catch {
+        throw CommandFailure(error.description)
+    }
 }
 
 /// Creates a file that only its owner can read. It never replaces one.

@@ -31,22 +31,30 @@ package struct Rotation {
 
     /// - Parameter path: a file that has the new secret, or else gets it.
     package func rotateSecret(file path: String?) throws(CommandFailure) {
-        let cluster: ClusterOverview = try begin("Connected gateways get new keys. A gateway that is down now will have to join again.")
+        let cluster: ClusterOverview = try begin(
+            "Connected gateways get new keys. A gateway that is down now will have to join again."
+        )
         let secret: String = Digests.base64(try newSecret(file: path))
         let ids: [Int] = cluster.members.map(\.id)
         func run(_ action: RotationAction) throws(CommandFailure) -> [Int: AdminReply] {
             var replies: [Int: AdminReply] = [:]
             for id in ids {
-                do throws(CommandFailure) { replies[id] = try client.send(.rotate(action, secret: secret), to: id) } catch {
+                do throws(CommandFailure) {
+                    replies[id] = try client.send(.rotate(action, secret: secret), to: id)
+                } catch {
                     throw CommandFailure(
                         "node \(id): \(error.message)\nThe cluster works, and the former secret may still be valid. "
-                            + "Correct the cause, and run the command again.", error.code)
+                            + "Correct the cause, and run the command again.",
+                        error.code
+                    )
                 }
             }
             return replies
         }
         guard try run(.accept).values.contains(where: { $0["unchanged"] == nil }) else {
-            throw CommandFailure("nothing was changed, because \(path ?? "that") has the cluster's current secret; name a new file")
+            throw CommandFailure(
+                "nothing was changed, because \(path ?? "that") has the cluster's current secret; name a new file"
+            )
         }
         terminal.say("[1/3] Every node accepts the new secret.")
         try requireSameMembers(as: ids)
@@ -55,29 +63,37 @@ package struct Rotation {
         }
         terminal.say("[2/3] Every node uses it.")
         try requireSameMembers(as: ids)
-        let copies: [(Int, String)] = try run(.retire).sorted { $0.key < $1.key }.compactMap { id, reply in reply["copy"].map { (id, $0) } }
+        let copies: [(Int, String)] = try run(.retire).sorted { $0.key < $1.key }.compactMap { id, reply in
+            reply["copy"].map { (id, $0) }
+        }
         terminal.say("[3/3] Every node refuses the former secret.")
         for (id, copy) in copies {
             terminal.warn(
                 "node \(id) cannot rewrite its configured secret, and keeps the new one in its data directory; "
-                    + "configure the contents of \(copy) before that directory is emptied, and on any new node")
+                    + "configure the contents of \(copy) before that directory is emptied, and on any new node"
+            )
         }
-        let tokenCount: Int = ids.reduce(0) { count, id in count + ((try? client.run(.listTokens, on: id).rows) ?? []).count { $0.contains("valid") }
+        let tokenCount: Int = ids.reduce(0) { count, id in
+            count + ((try? client.run(.listTokens, on: id).rows) ?? []).count { $0.contains("valid") }
         }
-        let tokens: [String] = tokenCount == 0 ? [] : ["Valid join tokens (\(tokenCount)) still admit machines; see ddbnode token list."]
+        let tokens: [String] =
+            tokenCount == 0 ? [] : ["Valid join tokens (\(tokenCount)) still admit machines; see ddbnode token list."]
         terminal.result(
             ["The cluster has a new secret."] + tokens,
             json: .object([
                 ("nodes", .list(ids.map { .number($0) })), ("not_configured", .list(copies.map { .number($0.0) })),
                 ("valid_tokens", .number(tokenCount)),
-            ]))
+            ])
+        )
     }
 
     private func newSecret(file path: String?) throws(CommandFailure) -> [UInt8] {
         guard let path else { return try randomSecret() }
         if !FileIO.exists(path) { try createSecretFile(path, try randomSecret() + [0x0A]) }
         let bytes: [UInt8]
-        do throws(SecretFile.Refusal) { bytes = try SecretFile.read(path).bytes } catch { throw CommandFailure(error.description, .usage) }
+        do throws(SecretFile.Refusal) { bytes = try SecretFile.read(path).bytes } catch {
+            throw CommandFailure(error.description, .usage)
+        }
         guard bytes.count >= 16 else { throw CommandFailure("\(path) must hold at least 16 bytes", .usage) }
         return bytes
     }
@@ -88,11 +104,14 @@ package struct Rotation {
     }
 
     package func rotateCertificates() throws(CommandFailure) {
-        let cluster: ClusterOverview = try begin("Clients that verify a node's self-signed certificate from a file will need the new one.")
+        let cluster: ClusterOverview = try begin(
+            "Clients that verify a node's self-signed certificate from a file will need the new one."
+        )
         var results: [JSON] = []
         for node in cluster.members {
             let reply: AdminReply
-            do throws(CommandFailure) { reply = try client.send(.rotate(.certificate, secret: nil), to: node.id) } catch {
+            do throws(CommandFailure) { reply = try client.send(.rotate(.certificate, secret: nil), to: node.id) } catch
+            {
                 throw CommandFailure("node \(node.id) keeps its certificate, as do those after it: \(error.message)")
             }
             let (file, days): (String, String) = (reply["file"] ?? "-", reply["days_left"] ?? "-")
@@ -101,7 +120,9 @@ package struct Rotation {
             case "reloaded": terminal.say("Node \(node.id) has read your \(file) again, which expires in \(days) days.")
             default: terminal.say("Node \(node.id) offers no TLS to clients.")
             }
-            let fields: [(String, JSON)] = ["certificate", "file", "days_left"].map { ($0, JSON(inferredFrom: reply[$0])) }
+            let fields: [(String, JSON)] = ["certificate", "file", "days_left"].map {
+                ($0, JSON(inferredFrom: reply[$0]))
+            }
             results.append(.object([("id", .number(node.id))] + fields))
         }
         terminal.result(["Done. Open connections are not affected."], json: .object([("nodes", .list(results))]))

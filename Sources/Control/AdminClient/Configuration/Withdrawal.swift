@@ -24,7 +24,8 @@ struct Withdrawal {
     func checkRestartedNode() throws(CommandFailure) {
         let failed: [ConfigReport.Setting] = try client.settings(.get, of: id).settings.filter { $0.state == .failed }
         guard let reason = failed.first?.reason else { return }
-        let outcome: String = "node \(id) did not start with \(Self.list(failed)), and runs with its former configuration: \(reason)"
+        let outcome: String =
+            "node \(id) did not start with \(Self.list(failed)), and runs with its former configuration: \(reason)"
         guard let report = try withdraw(failed, after: outcome) else {
             return terminal.warn("\(outcome); other nodes run with it, so give this one its own value in its file")
         }
@@ -44,13 +45,25 @@ struct Withdrawal {
             let session: ConfigSession = try ConfigSession(client)
             let unproven: [ConfigReport.Setting] = settings.filter { setting in
                 !session.reports.contains { node, report in
-                    node != id && report[setting.key].map { $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue } == true
+                    node != id
+                        && report[setting.key].map {
+                            $0.state == .applied && $0.origin == SettingOrigin.cluster.rawValue
+                        } == true
                 }
             }
             guard !unproven.isEmpty else { return nil }
-            try session.apply(ConfigChange(Dictionary(uniqueKeysWithValues: unproven.map { ($0.key, $0.provenValue) }), isForced: true))
+            try session.apply(
+                ConfigChange(
+                    Dictionary(uniqueKeysWithValues: unproven.map { ($0.key, $0.provenValue) }),
+                    isForced: true
+                )
+            )
             return "The change \(Self.list(unproven)) is withdrawn."
-        } catch { throw CommandFailure("\(outcome)\nUndo \(Self.list(settings)) with ddbnode config; that has failed now: \(error.message)") }
+        } catch {
+            throw CommandFailure(
+                "\(outcome)\nUndo \(Self.list(settings)) with ddbnode config; that has failed now: \(error.message)"
+            )
+        }
     }
 
     private static func list(_ settings: [ConfigReport.Setting]) -> String {

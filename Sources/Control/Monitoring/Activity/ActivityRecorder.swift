@@ -10,7 +10,8 @@ import Telemetry
 
 /// Samples this node's sessions while there are statements, and hands over the totals of each step.
 @LoopActor final class ActivityRecorder {
-    /// Listing the locks is slow when many sessions wait for one row, so the next sample waits for this multiple of the last one's duration.
+    /// Listing the locks is slow when many sessions wait for one row, so the next sample waits for this multiple of the
+    /// last one's duration.
     private static let restFactor: Int = 10
     private static let intervalMsMax: Int = 5000
     private static let digestsMax: Int = 1000
@@ -28,7 +29,11 @@ import Telemetry
     /// The rows of the last sample.
     private(set) var rows: [SessionActivity] = []
 
-    init(_ context: NodeContext, clients: @escaping () -> ClientLoops, stepEnded: @escaping (ActivityTotals, Int) -> Void) {
+    init(
+        _ context: NodeContext,
+        clients: @escaping () -> ClientLoops,
+        stepEnded: @escaping (ActivityTotals, Int) -> Void
+    ) {
         (self.context, self.clients, self.stepEnded) = (context, clients, stepEnded)
     }
 
@@ -42,7 +47,8 @@ import Telemetry
     /// Call this twice a second.
     func tick(isMaster: Bool) {
         let nowMs: Int = EventLoop.nowMs()
-        let isBusy: Bool = clients().meters.map { $0.meter.takeBusyFlag() }.contains(true) || rows.contains { $0.cause != nil }
+        let isBusy: Bool =
+            clients().meters.map { $0.meter.takeBusyFlag() }.contains(true) || rows.contains { $0.cause != nil }
         if ActivityLevel.all[0].start(of: Moment.now.seconds) != stepStart { endStep() }
         guard isBusy else { return lastSampleMs = nowMs }
         guard let dueMs = nextSampleMs, nowMs >= dueMs else { return }
@@ -57,13 +63,16 @@ import Telemetry
 
     private func record(_ sample: ActivitySample) {
         let counted: [SessionActivity] = sample.rows.filter { $0.session != nil && $0.cause != nil && $0.sampledMs > 0 }
-        let blockers: [UInt?: SessionActivity] = Dictionary(sample.rows.map { ($0.connection, $0) }) { first, _ in first }
+        let blockers: [UInt?: SessionActivity] = Dictionary(sample.rows.map { ($0.connection, $0) }) { first, _ in first
+        }
         for row in counted {
             guard let cause = row.cause, let text = row.statement else { continue }
             var activity: DigestActivity = DigestActivity()
             activity.time.add(cause, microseconds: row.sampledMs * 1000)
             if let blocker = row.blocker.flatMap({ blockers[$0] }) {
-                activity.blockers = [(row.isBlockerGuessed ? "probably " : "") + blocker.blockerDescription: row.sampledMs * 1000]
+                activity.blockers = [
+                    (row.isBlockerGuessed ? "probably " : "") + blocker.blockerDescription: row.sampledMs * 1000
+                ]
             }
             let hasRoom: Bool = totals.statements.count < Self.digestsMax || totals.statements[text] != nil
             totals.statements[hasRoom ? text : ActivityTotals.othersText, default: DigestActivity()].add(activity)
@@ -74,13 +83,23 @@ import Telemetry
 
     private func watchBlockers(isMaster: Bool) {
         let reported: SessionActivity? = watch.worst?.blocker
-        for blocker in watch.sampled(isMaster ? rows : [], graceMs: context.settings.session.ddlGraceMs, nowMs: EventLoop.nowMs()) {
+        for blocker in watch.sampled(
+            isMaster ? rows : [],
+            graceMs: context.settings.session.ddlGraceMs,
+            nowMs: EventLoop.nowMs()
+        ) {
             guard let connection = blocker.connection else { continue }
-            context.log.logAndAudit("a transaction that blocked DDL was ended", ["who": blocker.name, "what": blocker.blockerDescription])
+            context.log.logAndAudit(
+                "a transaction that blocked DDL was ended",
+                ["who": blocker.name, "what": blocker.blockerDescription]
+            )
             context.database.kill(connection: connection)
         }
         guard let worst = watch.worst, worst.blocker.connection != reported?.connection else { return }
-        context.log.logAndAudit("a transaction blocks others", ["who": worst.blocker.name, "what": worst.blocker.blockerDescription])
+        context.log.logAndAudit(
+            "a transaction blocks others",
+            ["who": worst.blocker.name, "what": worst.blocker.blockerDescription]
+        )
     }
 
     /// Hands over what has been recorded so far. The rest of the step is added to it later.

@@ -6,7 +6,8 @@ import JSONCoding
 import SystemIO
 import Telemetry
 
-/// The history of all nodes' activity, as this node has it. Each step of each level is one file, `<seconds>/<start>-<node>`.
+/// The history of all nodes' activity, as this node has it. Each step of each level is one file,
+/// `<seconds>/<start>-<node>`.
 ///
 /// The work is done off the loop. Nothing is synced, and a damaged file counts as missing.
 @LoopActor final class ActivityStore {
@@ -25,7 +26,10 @@ import Telemetry
 
     init(_ loop: EventLoop, directory: String) { (self.loop, self.directory) = (loop, directory) }
 
-    private func run<Value: Sendable>(_ work: @escaping @Sendable () -> Value, done: @escaping @LoopActor (Value?) -> Void) {
+    private func run<Value: Sendable>(
+        _ work: @escaping @Sendable () -> Value,
+        done: @escaping @LoopActor (Value?) -> Void
+    ) {
         guard pendingCount < Self.pendingMax else { return done(nil) }
         pendingCount += 1
         loop.run(on: queue, work) { [self] value in
@@ -43,7 +47,8 @@ import Telemetry
                 for level in ActivityLevel.all {
                     let folder: String = "\(directory)/\(level.seconds)"
                     try FileIO.createDirectories(folder, mode: 0o700)
-                    for file in isExpiryDue ? Self.files(in: folder) : [] where abs(now - file.start) > level.keptSeconds + level.seconds {
+                    for file in isExpiryDue ? Self.files(in: folder) : []
+                    where abs(now - file.start) > level.keptSeconds + level.seconds {
                         FileIO.removeIfPresent(file.path)
                     }
                     let path: String = "\(folder)/\(level.start(of: time))-\(node)"
@@ -63,14 +68,20 @@ import Telemetry
         run(
             { [directory] in
                 var reports: [Int: ActivityReport] = [:]
-                for file in Self.files(in: "\(directory)/\(period.stepSeconds)") where period.since <= file.start && file.start < period.until {
-                    if let step = Self.read(file.path) { reports[file.node, default: ActivityReport(period)].add(step, at: file.start) }
+                for file in Self.files(in: "\(directory)/\(period.stepSeconds)")
+                where period.since <= file.start && file.start < period.until {
+                    if let step = Self.read(file.path) {
+                        reports[file.node, default: ActivityReport(period)].add(step, at: file.start)
+                    }
                 }
                 for node in reports.keys { reports[node]?.trim() }
-                let busiest: [Int] = reports.sorted { $0.value.totals.time.totalUs > $1.value.totals.time.totalUs }.prefix(ActivityReport.nodesMax)
+                let busiest: [Int] = reports.sorted { $0.value.totals.time.totalUs > $1.value.totals.time.totalUs }
+                    .prefix(ActivityReport.nodesMax)
                     .map(\.key)
                 return reports.filter { busiest.contains($0.key) }
-            }, done: done)
+            },
+            done: done
+        )
     }
 
     private nonisolated static func files(in folder: String) -> [(path: String, start: Int, node: Int)] {
@@ -89,7 +100,9 @@ import Telemetry
         return (stored.count == count ? stored : Compression.inflated(stored, count: count)).flatMap { JSON.decode($0) }
     }
 
-    private nonisolated static func write(_ totals: ActivityTotals, to path: String, through temporary: String) throws(SystemError) {
+    private nonisolated static func write(_ totals: ActivityTotals, to path: String, through temporary: String)
+        throws(SystemError)
+    {
         var step: ActivityTotals = totals
         step.trim(statementsMax: statementsMax, marksMax: marksMax)
         let json: [UInt8] = JSON.encode(step)

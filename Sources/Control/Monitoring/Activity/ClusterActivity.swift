@@ -9,7 +9,10 @@ package import Telemetry
 
 /// Answers `ddbnode top` and the dashboard. Each node sends its history to all others, so that it outlives the node.
 @LoopActor package final class ClusterActivity {
-    typealias Broadcast = @LoopActor (ActivityRequest, _ done: @escaping @LoopActor @Sendable ([(node: NodeID, reply: PeerReply?)]) -> Void) -> Void
+    typealias Broadcast =
+        @LoopActor (
+            ActivityRequest, _ done: @escaping @LoopActor @Sendable ([(node: NodeID, reply: PeerReply?)]) -> Void
+        ) -> Void
 
     /// A statement about the schema is mentioned in the status from this age on.
     private static let longDDLMs: Int = 5000
@@ -23,15 +26,16 @@ package import Telemetry
         broadcast(.store($0, at: $1)) { _ in }
     }
 
-    package private(set) lazy var sessionsFetcher: SingleFlight<(rows: [SessionActivity], gaps: [String])> = SingleFlight(context.loop, restMs: 200) {
-        [broadcast] done in
-        broadcast(.now) { answers in
-            let rows: [SessionActivity] = answers.flatMap { answer -> [SessionActivity] in
-                if case .sessions(let rows)? = answer.reply { rows } else { [] }
+    package private(set) lazy var sessionsFetcher: SingleFlight<(rows: [SessionActivity], gaps: [String])> =
+        SingleFlight(context.loop, restMs: 200) {
+            [broadcast] done in
+            broadcast(.now) { answers in
+                let rows: [SessionActivity] = answers.flatMap { answer -> [SessionActivity] in
+                    if case .sessions(let rows)? = answer.reply { rows } else { [] }
+                }
+                done((rows, answers.filter { $0.reply == nil }.map { "Node \($0.node) does not answer." }))
             }
-            done((rows, answers.filter { $0.reply == nil }.map { "Node \($0.node) does not answer." }))
         }
-    }
 
     init(_ context: NodeContext, clients: @escaping () -> ClientLoops, broadcast: @escaping Broadcast) {
         (self.context, self.clients, self.broadcast) = (context, clients, broadcast)
@@ -42,20 +46,36 @@ package import Telemetry
     package var blocking: BlockingWatch.Blocking? { recorder.blocking }
 
     package var schemaChangeText: String? {
-        guard let row = recorder.rows.first(where: { $0.isDDL && $0.cause == .running && $0.elapsedMs >= Self.longDDLMs }) else { return nil }
-        return "A schema change has run for \(row.elapsedMs / 1000) s\(row.progressPercent.map { ", and is \($0) % done" } ?? ""). "
-            + "The slaves run it afterwards, and a failover in that time waits for about as long."
+        guard
+            let row = recorder.rows.first(where: { $0.isDDL && $0.cause == .running && $0.elapsedMs >= Self.longDDLMs })
+        else { return nil }
+        return
+            """
+            A schema change has run for \(row.elapsedMs / 1000) \
+            s\(row.progressPercent.map { ", and is \($0) % done" } ?? ""). The slaves run it afterwards, and a \
+            failover in that time waits for about as long.
+            """
     }
 
-    package func report(since: Int, until: Int, done: @escaping @LoopActor @Sendable (Result<ActivityReport, ReplyError>) -> Void) {
+    package func report(
+        since: Int,
+        until: Int,
+        done: @escaping @LoopActor @Sendable (Result<ActivityReport, ReplyError>) -> Void
+    ) {
         guard let period = ActivityLevel.covering(since: since, until: until, now: Moment.now.seconds) else {
-            return done(.failure(ReplyError(.badRequest, "the period must begin before its end, and lie within the last seven days")))
+            return done(
+                .failure(
+                    ReplyError(.badRequest, "the period must begin before its end, and lie within the last seven days")
+                )
+            )
         }
         broadcast(.read(period)) { answers in
             var (copies, gaps): ([[Int: ActivityReport]], [String]) = ([], [])
             for (node, reply) in answers {
                 guard case .activity(let reports, let failure)? = reply else {
-                    gaps.append("Node \(node) does not answer now, so the last seconds before it stopped may be missing.")
+                    gaps.append(
+                        "Node \(node) does not answer now, so the last seconds before it stopped may be missing."
+                    )
                     continue
                 }
                 copies.append(reports)
@@ -67,10 +87,16 @@ package import Telemetry
         }
     }
 
-    package func handle(_ request: ActivityRequest, of sender: Int, done: @escaping @LoopActor @Sendable (PeerReply?) -> Void) {
+    package func handle(
+        _ request: ActivityRequest,
+        of sender: Int,
+        done: @escaping @LoopActor @Sendable (PeerReply?) -> Void
+    ) {
         switch request {
         case .now:
-            clients().sampleActivity(weightMs: nil) { [node = Int(context.id.rawValue)] in done(.sessions($0.rows.leading(of: node))) }
+            clients().sampleActivity(weightMs: nil) { [node = Int(context.id.rawValue)] in
+                done(.sessions($0.rows.leading(of: node)))
+            }
         case .store(let totals, let time):
             if UInt32(exactly: time) != nil { store.add(totals, of: sender, at: time, now: Moment.now.seconds) }
             done(.rows([]))

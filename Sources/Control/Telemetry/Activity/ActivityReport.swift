@@ -7,7 +7,8 @@ package struct ActivityLevel: Equatable, Sendable {
     /// The finest comes first.
     package static let all: [ActivityLevel] = [
         ActivityLevel(seconds: 10, keptSeconds: 3600), ActivityLevel(seconds: 60, keptSeconds: 86_400),
-        ActivityLevel(seconds: 600, keptSeconds: keptSecondsMax), ActivityLevel(seconds: 3600, keptSeconds: keptSecondsMax),
+        ActivityLevel(seconds: 600, keptSeconds: keptSecondsMax),
+        ActivityLevel(seconds: 3600, keptSeconds: keptSecondsMax),
     ]
     private static let stepsMax: Int = 180
 
@@ -15,12 +16,19 @@ package struct ActivityLevel: Equatable, Sendable {
 
     package func start(of unixSeconds: Int) -> Int { unixSeconds - unixSeconds % seconds }
 
-    /// Returns the whole steps that cover a period, at the finest level that still has it. Nil if nothing of it is kept.
+    /// Returns the whole steps that cover a period, at the finest level that still has it. Nil if nothing of it is
+    /// kept.
     package static func covering(since: Int, until: Int, now: Int) -> ActivityPeriod? {
         let (since, until): (Int, Int) = (max(since, now - keptSecondsMax), min(until, now + 1))
         guard since < until else { return nil }
-        let level: ActivityLevel = all.first { now - since <= $0.keptSeconds && until - since <= stepsMax * $0.seconds + 1 } ?? all[all.count - 1]
-        return ActivityPeriod(since: level.start(of: since), until: level.start(of: until - 1) + level.seconds, stepSeconds: level.seconds)
+        let level: ActivityLevel =
+            all.first { now - since <= $0.keptSeconds && until - since <= stepsMax * $0.seconds + 1 }
+            ?? all[all.count - 1]
+        return ActivityPeriod(
+            since: level.start(of: since),
+            until: level.start(of: until - 1) + level.seconds,
+            stepSeconds: level.seconds
+        )
     }
 }
 
@@ -42,7 +50,8 @@ package struct ActivityReport: Equatable, Codable, Sendable {
 
     package init(_ period: ActivityPeriod) { self.period = period }
 
-    /// Merges the copies that several nodes have of each node's report. A copy lacks what was sent while its node was away, so the largest counts.
+    /// Merges the copies that several nodes have of each node's report. A copy lacks what was sent while its node was
+    /// away, so the largest counts.
     package init(_ period: ActivityPeriod, copies: [[Int: ActivityReport]]) {
         self.period = period
         func size(_ report: ActivityReport) -> (Int, Int) { (report.totals.time.totalUs, report.totals.marks.count) }
@@ -65,25 +74,44 @@ package struct ActivityReport: Equatable, Codable, Sendable {
         return .object([
             ("since", time(period.since)), ("until", time(period.until)), ("step_seconds", .number(period.stepSeconds)),
             ("ms_by_cause", totals.time.json),
-            ("steps", .list(steps.sorted { $0.key < $1.key }.map { .object([("time", time($0)), ("ms_by_cause", $1.json)]) })),
+            (
+                "steps",
+                .list(steps.sorted { $0.key < $1.key }.map { .object([("time", time($0)), ("ms_by_cause", $1.json)]) })
+            ),
             ("statements", .list(totals.sortedStatements.map(Self.json))),
             (
                 "marks",
-                .list(totals.marks.map { .object([("time", time($0.unixSeconds)), ("kind", .text($0.kind.rawValue)), ("text", .text($0.text))]) })
+                .list(
+                    totals.marks.map {
+                        .object([
+                            ("time", time($0.unixSeconds)), ("kind", .text($0.kind.rawValue)), ("text", .text($0.text)),
+                        ])
+                    }
+                )
             ),
             ("gaps", .list(gaps.map { .text($0) })),
         ])
     }
 
     private static func json(_ text: String, _ activity: DigestActivity) -> JSON {
-        let percentiles: [(String, JSON)] = [50, 95, 99].map { ("p\($0)_us", .number(activity.durations.percentile($0))) }
-        let blockers: [JSON] = activity.sortedBlockers.map { .object([("blocker", .text($0)), ("ms", .number($1 / 1000))]) }
-        let plan: [JSON] = (activity.plan ?? []).map { row in .object(DigestActivity.planColumns.map { ($0.lowercased(), .text(row[$0])) }) }
+        let percentiles: [(String, JSON)] = [50, 95, 99].map {
+            ("p\($0)_us", .number(activity.durations.percentile($0)))
+        }
+        let blockers: [JSON] = activity.sortedBlockers.map {
+            .object([("blocker", .text($0)), ("ms", .number($1 / 1000))])
+        }
+        let plan: [JSON] = (activity.plan ?? []).map { row in
+            .object(DigestActivity.planColumns.map { ($0.lowercased(), .text(row[$0])) })
+        }
         return .object(
             [
-                ("digest", .text(DigestTable.digest(of: text))), ("statement", .text(text)), ("total_ms", .number(activity.time.totalUs / 1000)),
-                ("count", .number(activity.durations.count)), ("errors", .number(activity.errorCount)),
+                ("digest", .text(DigestTable.digest(of: text))), ("statement", .text(text)),
+                ("total_ms", .number(activity.time.totalUs / 1000)), ("count", .number(activity.durations.count)),
+                ("errors", .number(activity.errorCount)),
                 ("without_index", .number(activity.withoutIndexCount)),
-            ] + percentiles + [("ms_by_cause", activity.time.json), ("blockers", .list(blockers)), ("plan", .list(plan))])
+            ] + percentiles + [
+                ("ms_by_cause", activity.time.json), ("blockers", .list(blockers)), ("plan", .list(plan)),
+            ]
+        )
     }
 }

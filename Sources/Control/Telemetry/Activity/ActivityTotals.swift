@@ -15,7 +15,9 @@ package struct DigestActivity: Equatable, Codable, Sendable {
 
     package init() {}
 
-    package var sortedBlockers: [(key: String, value: Int)] { blockers.sorted { ($0.value, $0.key) > ($1.value, $1.key) } }
+    package var sortedBlockers: [(key: String, value: Int)] {
+        blockers.sorted { ($0.value, $0.key) > ($1.value, $1.key) }
+    }
 
     package mutating func add(_ later: DigestActivity) {
         durations.add(later.durations)
@@ -23,7 +25,9 @@ package struct DigestActivity: Equatable, Codable, Sendable {
         withoutIndexCount &+= later.withoutIndexCount
         time.add(later.time)
         blockers.merge(later.blockers, uniquingKeysWith: &+)
-        if blockers.count > Self.blockersMax { blockers = Dictionary(uniqueKeysWithValues: sortedBlockers.prefix(Self.blockersMax).map { ($0, $1) }) }
+        if blockers.count > Self.blockersMax {
+            blockers = Dictionary(uniqueKeysWithValues: sortedBlockers.prefix(Self.blockersMax).map { ($0, $1) })
+        }
         plan = later.plan ?? plan
     }
 }
@@ -57,7 +61,9 @@ package struct ActivityTotals: Equatable, Codable, Sendable {
     package var time: TimeByCause { statements.values.reduce(into: TimeByCause()) { $0.add($1.time) } }
 
     package var sortedStatements: [(key: String, value: DigestActivity)] {
-        statements.map { (us: $0.value.time.totalUs, entry: $0) }.sorted { ($0.us, $0.entry.key) > ($1.us, $1.entry.key) }.map(\.entry)
+        statements.map { (us: $0.value.time.totalUs, entry: $0) }.sorted {
+            ($0.us, $0.entry.key) > ($1.us, $1.entry.key)
+        }.map(\.entry)
     }
 
     package mutating func add(_ later: ActivityTotals) {
@@ -72,7 +78,8 @@ package struct ActivityTotals: Equatable, Codable, Sendable {
             statements[Self.othersText, default: DigestActivity()].add(activity)
         }
         let sorted: [ActivityMark] = marks.sorted { $0.unixSeconds < $1.unixSeconds }
-        marks = ActivityMark.Kind.allCases.flatMap { kind in sorted.filter { $0.kind == kind }.suffix(marksMax) }.sorted {
+        marks = ActivityMark.Kind.allCases.flatMap { kind in sorted.filter { $0.kind == kind }.suffix(marksMax) }.sorted
+        {
             $0.unixSeconds < $1.unixSeconds
         }
     }

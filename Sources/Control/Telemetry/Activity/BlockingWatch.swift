@@ -6,9 +6,14 @@ package struct BlockingWatch: Sendable {
 
         /// Any account may read a node's health, so the sentence has no statement.
         package var sentence: String {
-            let who: String = blocker.name.prefix(1).uppercased() + blocker.name.dropFirst() + (blocker.cause == nil ? ", an idle transaction," : "")
+            let who: String =
+                blocker.name.prefix(1).uppercased() + blocker.name.dropFirst()
+                + (blocker.cause == nil ? ", an idle transaction," : "")
             return
-                "\(who) has blocked \(waiterCount == 1 ? "a statement" : "\(waiterCount) statements") for \(durationMs / 1000) s: see ddbnode top, or end it with \(blocker.killCommand)."
+                """
+                \(who) has blocked \(waiterCount == 1 ? "a statement" : "\(waiterCount) statements") for \
+                \(durationMs / 1000) s: see ddbnode top, or end it with \(blocker.killCommand).
+                """
         }
     }
 
@@ -27,21 +32,31 @@ package struct BlockingWatch: Sendable {
     /// - Parameter graceMs: how long a session may keep a DDL statement in the queue, or 0 for no limit.
     package mutating func sampled(_ rows: [SessionActivity], graceMs: Int, nowMs: Int) -> [SessionActivity] {
         let roots: [(blocker: SessionActivity, waiters: [SessionActivity])] = rows.rootBlockers
-        blockingSinceMs = Dictionary(roots.map { ($0.blocker.connection, blockingSinceMs[$0.blocker.connection] ?? nowMs) }, uniquingKeysWith: min)
+        blockingSinceMs = Dictionary(
+            roots.map { ($0.blocker.connection, blockingSinceMs[$0.blocker.connection] ?? nowMs) },
+            uniquingKeysWith: min
+        )
         let all: [Blocking] = roots.map { blocker, waiters in
             // One connection may be seen with a new transaction each time.
             let ageMs: Int = blocker.session == nil ? .max : blocker.transactionMs ?? blocker.elapsedMs
             return Blocking(
-                blocker: blocker, waiterCount: waiters.count, durationMs: min(ageMs, nowMs - (blockingSinceMs[blocker.connection] ?? nowMs)))
+                blocker: blocker,
+                waiterCount: waiters.count,
+                durationMs: min(ageMs, nowMs - (blockingSinceMs[blocker.connection] ?? nowMs))
+            )
         }
         worst = all.filter { $0.durationMs >= Self.reportedAfterMs }.max { $0.durationMs < $1.durationMs }
 
         let queued: [SessionActivity] = rows.filter { $0.isDDL && $0.cause == .metadataLock && !$0.isInAttempts }
         queuedSinceMs = Dictionary(
-            queued.map { ($0.connection, max(queuedSinceMs[$0.connection] ?? nowMs, nowMs - $0.elapsedMs)) }, uniquingKeysWith: min)
+            queued.map { ($0.connection, max(queuedSinceMs[$0.connection] ?? nowMs, nowMs - $0.elapsedMs)) },
+            uniquingKeysWith: min
+        )
         let overdue: [SessionActivity] = queued.filter {
             graceMs > 0 && !$0.isBlockerGuessed && nowMs - (queuedSinceMs[$0.connection] ?? nowMs) >= graceMs
         }
-        return overdue.compactMap(rows.blocker).filter { $0.session != nil && !$0.isDDL && $0.transactionMs ?? $0.elapsedMs >= graceMs }
+        return overdue.compactMap(rows.blocker).filter {
+            $0.session != nil && !$0.isDDL && $0.transactionMs ?? $0.elapsedMs >= graceMs
+        }
     }
 }

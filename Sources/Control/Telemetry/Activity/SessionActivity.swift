@@ -31,20 +31,25 @@ package struct SessionActivity: Equatable, Codable, Sendable {
     package init() {}
 
     package var name: String {
-        session.map { "session \($0)" } ?? (connection == 0 ? "a prepared XA transaction" : "database connection \(connection ?? 0)")
+        session.map { "session \($0)" }
+            ?? (connection == 0 ? "a prepared XA transaction" : "database connection \(connection ?? 0)")
     }
 
     /// It has no ID, so that the history can sum it up.
     package var blockerDescription: String {
         let owner: String = user.isEmpty ? "" : " of the user \(user)"
-        guard let text = statement?.prefix(200) else { return connection == 0 ? name : "a connection\(owner) that bypasses the node" }
-        return cause == nil ? "an idle transaction\(owner), whose last statement was \(text)" : "a statement\(owner), \(text)"
+        guard let text = statement?.prefix(200) else {
+            return connection == 0 ? name : "a connection\(owner) that bypasses the node"
+        }
+        return cause == nil
+            ? "an idle transaction\(owner), whose last statement was \(text)" : "a statement\(owner), \(text)"
     }
 
     package var killCommand: String {
         if let session { return "ddbnode console -e '.kill \(session)'" }
         return connection == 0
-            ? "XA RECOVER, and then XA COMMIT or XA ROLLBACK" : "the statement KILL \(connection ?? 0) on the database's socket of node \(node)"
+            ? "XA RECOVER, and then XA COMMIT or XA ROLLBACK"
+            : "the statement KILL \(connection ?? 0) on the database's socket of node \(node)"
     }
 }
 
@@ -65,12 +70,17 @@ extension [SessionActivity] {
         waiter.blocker.flatMap { id in first { $0.node == waiter.node && $0.connection == id } }
     }
 
-    /// The sessions at the ends of the chains of waits, each with those that wait for it directly or through others. The most harmful comes first.
+    /// The sessions at the ends of the chains of waits, each with those that wait for it directly or through others.
+    /// The most harmful comes first.
     package var rootBlockers: [(blocker: SessionActivity, waiters: [SessionActivity])] {
         var found: [(blocker: SessionActivity, waiters: [SessionActivity])] = []
         for waiter in self {
             // A sample can show a cycle.
-            guard let root = sequence(first: waiter, next: blocker).prefix(8).dropFirst().first(where: { blocker(of: $0) == nil }) else { continue }
+            guard
+                let root = sequence(first: waiter, next: blocker).prefix(8).dropFirst().first(where: {
+                    blocker(of: $0) == nil
+                })
+            else { continue }
             if let index = found.firstIndex(where: { $0.blocker == root }) {
                 found[index].waiters.append(waiter)
             } else {
@@ -80,20 +90,25 @@ extension [SessionActivity] {
         return found.sorted { $0.waiters.count > $1.waiters.count }
     }
 
-    package func json(gaps: [String]) -> JSON { .object([("sessions", json), ("gaps", .list(gaps.map { .text($0) }))]) }
+    package func json(gaps: [String]) -> JSON {
+        .object([("sessions", json), ("gaps", .list(gaps.map { .text($0) }))])
+    }
 
     private var json: JSON {
         let blocking: [SessionActivity] = compactMap(blocker)
         return .list(
             map { row in
                 .object([
-                    ("node", .number(row.node)), ("name", .text(row.name)), ("session", .number(row.session.map { Int($0) })),
-                    ("user", .text(row.user)),
-                    ("from", .text(row.client)), ("state", .text(row.cause?.rawValue ?? "idle")), ("ms", .number(row.elapsedMs)),
-                    ("transaction_ms", .number(row.transactionMs)), ("statement", .text(row.statement)),
+                    ("node", .number(row.node)), ("name", .text(row.name)),
+                    ("session", .number(row.session.map { Int($0) })), ("user", .text(row.user)),
+                    ("from", .text(row.client)), ("state", .text(row.cause?.rawValue ?? "idle")),
+                    ("ms", .number(row.elapsedMs)), ("transaction_ms", .number(row.transactionMs)),
+                    ("statement", .text(row.statement)),
                     ("progress_percent", .number(row.progressPercent)), ("blocked_by", .text(blocker(of: row)?.name)),
-                    ("blocker_is_guessed", .boolean(row.isBlockerGuessed)), ("kill", .text(blocking.contains(row) ? row.killCommand : nil)),
+                    ("blocker_is_guessed", .boolean(row.isBlockerGuessed)),
+                    ("kill", .text(blocking.contains(row) ? row.killCommand : nil)),
                 ])
-            })
+            }
+        )
     }
 }

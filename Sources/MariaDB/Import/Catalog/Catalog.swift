@@ -29,7 +29,8 @@ struct Catalog: Sendable {
     /// - Parameter isFromMySQL: whether the source is MySQL, which prints the same definition in other words.
     init(_ definitions: [Definition], isFromMySQL: Bool) {
         for definition in definitions {
-            objects[Object(definition)] = definition.table.map { Self.facts(of: $0, isFromMySQL) } ?? Self.facts(of: definition, isFromMySQL)
+            objects[Object(definition)] =
+                definition.table.map { Self.facts(of: $0, isFromMySQL) } ?? Self.facts(of: definition, isFromMySQL)
         }
     }
 
@@ -43,23 +44,32 @@ struct Catalog: Sendable {
 
     /// - Parameter self: the catalog that the source makes expected.
     func differences(from cluster: Catalog) -> [ImportDifference] {
-        Set(objects.keys).union(cluster.objects.keys).flatMap { differences(in: $0, from: cluster) }.sorted { $0.name < $1.name }
+        Set(objects.keys).union(cluster.objects.keys).flatMap { differences(in: $0, from: cluster) }.sorted {
+            $0.name < $1.name
+        }
     }
 
     func differences(in object: Object, from cluster: Catalog) -> [ImportDifference] {
         guard let expected = objects[object], let found = cluster.objects[object] else {
-            let sides: [String] = [self, cluster].map { $0.objects[object] == nil ? Self.absent : "this \(object.kind)" }
+            let sides: [String] = [self, cluster].map {
+                $0.objects[object] == nil ? Self.absent : "this \(object.kind)"
+            }
             return [ImportDifference("\(object.name):\(object.kind)", source: sides[0], cluster: sides[1])]
         }
         var aspects: Set<String> = Set(expected.keys).union(found.keys).filter { expected[$0]?.key != found[$0]?.key }
-        if aspects.contains(where: { $0.hasPrefix("column:") && (expected[$0] == nil || found[$0] == nil) }) { aspects.remove(Self.orderAspect) }
+        if aspects.contains(where: { $0.hasPrefix("column:") && (expected[$0] == nil || found[$0] == nil) }) {
+            aspects.remove(Self.orderAspect)
+        }
         return aspects.map { aspect in
             let texts: [String] = [expected, found].map { $0[aspect]?.text ?? Self.absent }
             // A long text is shown from shortly before the first character that differs.
             let start: Int =
-                texts.allSatisfy { $0.count <= Self.shownCharactersMax } ? 0 : max(0, zip(texts[0], texts[1]).prefix(while: ==).count - 60)
+                texts.allSatisfy { $0.count <= Self.shownCharactersMax }
+                ? 0 : max(0, zip(texts[0], texts[1]).prefix(while: ==).count - 60)
             let shown: [String] = texts.map { text in
-                let part: String = text.dropFirst(start).prefix(Self.shownCharactersMax).split(whereSeparator: \.isNewline).joined(separator: " ")
+                let part: String = text.dropFirst(start).prefix(Self.shownCharactersMax).split(
+                    whereSeparator: \.isNewline
+                ).joined(separator: " ")
                 return (start > 0 ? "…" : "") + part + (text.count - start > Self.shownCharactersMax ? "…" : "")
             }
             return ImportDifference("\(object.name):\(aspect)", source: shown[0], cluster: shown[1])
@@ -70,7 +80,11 @@ struct Catalog: Sendable {
 
     private static func facts(of table: TableDefinition, _ isFromMySQL: Bool) -> [String: Fact] {
         func fact(_ tokens: [DDLToken]) -> Fact {
-            Fact(tokens.text, key: isFromMySQL ? MySQLSpelling.key(ofTablePart: tokens) : Array(tokens.map(\.bytes).joined(separator: [0x20])))
+            Fact(
+                tokens.text,
+                key: isFromMySQL
+                    ? MySQLSpelling.key(ofTablePart: tokens) : Array(tokens.map(\.bytes).joined(separator: [0x20]))
+            )
         }
         var options: [DDLToken] = table.options
         // Writes change the counter, so `Counters` compares it.
@@ -98,7 +112,8 @@ struct Catalog: Sendable {
     }
 
     private static func aspect(of item: [DDLToken]) -> String {
-        let name: String = item.first { $0.depth == 0 && $0.isName }?.content ?? (item[0].word == "period" ? "SYSTEM_TIME" : "PRIMARY")
+        let name: String =
+            item.first { $0.depth == 0 && $0.isName }?.content ?? (item[0].word == "period" ? "SYSTEM_TIME" : "PRIMARY")
         if item[0].isName { return "column:" + name }
         return (["constraint", "period"].contains(item[0].word) ? item[0].word : "key") + ":" + name
     }
@@ -116,12 +131,22 @@ struct Catalog: Sendable {
             let sql: DDLText =
                 definition.kind != .event
                 ? definition.sql
-                : definition.sql.editing { $0.replacing(/PRESERVE (ENABLE|DISABLE( ON (SLAVE|REPLICA))?)/, with: "PRESERVE", maxReplacements: 1) }
-            let key: [UInt8] = isFromMySQL ? MySQLSpelling.key(ofProgram: DDLToken.split(sql.bytes), isView: definition.kind == .view) : sql.bytes
+                : definition.sql.editing {
+                    $0.replacing(
+                        /PRESERVE (ENABLE|DISABLE( ON (SLAVE|REPLICA))?)/,
+                        with: "PRESERVE",
+                        maxReplacements: 1
+                    )
+                }
+            let key: [UInt8] =
+                isFromMySQL
+                ? MySQLSpelling.key(ofProgram: DDLToken.split(sql.bytes), isView: definition.kind == .view) : sql.bytes
             facts["definition"] = Fact(String(decoding: sql.bytes, as: UTF8.self), key: key)
         }
         return Dictionary(uniqueKeysWithValues: facts.map { ("\(definition.kind.word):\($0)", $1) })
     }
 }
 
-extension Catalog.Object { init(_ definition: Definition) { self.init(name: definition.plainName, kind: definition.kind.word) } }
+extension Catalog.Object {
+    init(_ definition: Definition) { self.init(name: definition.plainName, kind: definition.kind.word) }
+}

@@ -25,7 +25,9 @@ struct Conversion: Sendable {
     /// The source's default collation for each character set.
     let defaultCollations: [String: String]
 
-    static func isConverted(engine: String) -> Bool { convertedEngines.contains { $0.lowercased() == engine.lowercased() } }
+    static func isConverted(engine: String) -> Bool {
+        convertedEngines.contains { $0.lowercased() == engine.lowercased() }
+    }
 
     /// MySQL's 0900 collations do not pad, and implement an earlier version of the same algorithm. Older servers call
     /// utf8mb3 utf8.
@@ -33,12 +35,18 @@ struct Conversion: Sendable {
         if name == "utf8mb4_0900_bin" { return "utf8mb4_nopad_bin" }
         if name == "utf8" || name.hasPrefix("utf8_") { return "utf8mb3" + name.dropFirst(4) }
         guard name.contains("0900") else { return name }
-        return name.wholeMatch(of: /utf8mb4_(?:[a-z]+_){0,2}0900_(a[is]_c[is])(?:_ks)?/).map { "utf8mb4_uca1400_nopad_\($0.1)" } ?? name
+        return name.wholeMatch(of: /utf8mb4_(?:[a-z]+_){0,2}0900_(a[is]_c[is])(?:_ks)?/).map {
+            "utf8mb4_uca1400_nopad_\($0.1)"
+        } ?? name
     }
 
     func apply(to definition: inout Definition) -> [Loss] {
-        for name in ["character_set_client", "collation_connection"] { definition.session[name] = definition.session[name].map(Self.collation) }
-        for name in ["collation", "database_collation"] { definition.attributes[name] = definition.attributes[name].map(Self.collation) }
+        for name in ["character_set_client", "collation_connection"] {
+            definition.session[name] = definition.session[name].map(Self.collation)
+        }
+        for name in ["collation", "database_collation"] {
+            definition.attributes[name] = definition.attributes[name].map(Self.collation)
+        }
         guard var table = definition.table else {
             definition.sql = converted(definition)
             return []
@@ -57,7 +65,9 @@ struct Conversion: Sendable {
 
     private func converted(_ definition: Definition) -> DDLText {
         if definition.kind == .database {
-            let values: [String] = ["collation", "comment"].map { Quoting.stringLiteral(definition.attributes[$0] ?? "") }
+            let values: [String] = ["collation", "comment"].map {
+                Quoting.stringLiteral(definition.attributes[$0] ?? "")
+            }
             let comment: String = values[1] == "''" ? "" : " COMMENT \(values[1])"
             return DDLText(Array("CREATE DATABASE \(definition.quotedName) COLLATE \(values[0])\(comment)".utf8))
         }
@@ -69,7 +79,8 @@ struct Conversion: Sendable {
 
     /// Some servers omit a default collation, and the cluster's default may be another one.
     private func stateCollation(in tokens: inout [DDLToken], after phrase: String, as keyword: String) {
-        if let found = tokens.range(of: phrase), tokens[found.lowerBound].depth == 0, tokens.dropFirst(found.upperBound).first?.word != "collate",
+        if let found = tokens.range(of: phrase), tokens[found.lowerBound].depth == 0,
+            tokens.dropFirst(found.upperBound).first?.word != "collate",
             let collation = defaultCollations[tokens[found.upperBound - 1].word], collation != "binary"
         {
             tokens.insert(contentsOf: DDLToken.split(keyword + collation), at: found.upperBound)
@@ -79,7 +90,9 @@ struct Conversion: Sendable {
 
     private static func renameCollations(in tokens: inout [DDLToken]) {
         for index in tokens.indices.dropFirst()
-        where tokens[index].bytes.starts(with: "utf8".utf8) && ["collate", "set", "charset", "="].contains(tokens[index - 1].word) {
+        where tokens[index].bytes.starts(with: "utf8".utf8)
+            && ["collate", "set", "charset", "="].contains(tokens[index - 1].word)
+        {
             tokens[index].bytes = Array(collation(tokens[index].word).utf8)
         }
     }
@@ -87,7 +100,8 @@ struct Conversion: Sendable {
     // MARK: Other engines
 
     private static func replaceEngines(in tokens: inout [DDLToken]) {
-        for index in tokens.indices.dropFirst(2) where tokens[index - 2].word == "engine" && isConverted(engine: tokens[index].word) {
+        for index in tokens.indices.dropFirst(2)
+        where tokens[index - 2].word == "engine" && isConverted(engine: tokens[index].word) {
             tokens[index].bytes = Array("InnoDB".utf8)
         }
     }
@@ -115,7 +129,9 @@ struct Conversion: Sendable {
         }
         uncover(&table.options)
         uncover(&table.partitions)
-        for option in ["tablespace _", "autoextend_size = _", "compression = 'none'", "encryption = 'n'"] { table.options.replace(option) }
+        for option in ["tablespace _", "autoextend_size = _", "compression = 'none'", "encryption = 'n'"] {
+            table.options.replace(option)
+        }
         var losses: [Loss] = []
         for index in table.items.indices {
             var item: [DDLToken] = table.items[index]
@@ -126,9 +142,15 @@ struct Conversion: Sendable {
                 let column: String = "\(definition.quotedName).\(item[0].content)"
                 losses.append(
                     Loss(
-                        "\(definition.plainName):srid:\(item[0].content)", of: "SRID \(srid)",
-                        "The column \(column) loses its SRID \(srid). MariaDB computes in a plane, and writes the longitude first.",
-                        fix: "Test the application's spatial queries."))
+                        "\(definition.plainName):srid:\(item[0].content)",
+                        of: "SRID \(srid)",
+                        """
+                        The column \(column) loses its SRID \(srid). MariaDB computes in a plane, and writes the \
+                        longitude first.
+                        """,
+                        fix: "Test the application's spatial queries."
+                    )
+                )
             }
             if item[0].isName, item[1].word == "geomcollection" { item[1].bytes = Array("geometrycollection".utf8) }
             table.items[index] = item

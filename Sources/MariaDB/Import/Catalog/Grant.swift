@@ -21,7 +21,9 @@ struct Grant: Equatable, Sendable, CustomStringConvertible {
     init?(_ line: String, grantee: String) {
         let tokens: [DDLToken] = DDLToken.split(line)
         func index(of words: String...) -> Int? { tokens.firstIndex { $0.depth == 0 && words.contains($0.word) } }
-        guard let to = index(of: "to", "from", "for"), tokens.dropFirst(to + 1).first?.content == grantee else { return nil }
+        guard let to = index(of: "to", "from", "for"), tokens.dropFirst(to + 1).first?.content == grantee else {
+            return nil
+        }
         isDelegable = tokens.has("with grant option") || tokens.has("with admin option")
         guard let on = index(of: "on") else {
             kind = tokens[0].word == "set" ? .defaultRole : .role
@@ -31,8 +33,11 @@ struct Grant: Equatable, Sendable, CustomStringConvertible {
         kind = tokens[0].word == "revoke" ? .partialRevoke : .privileges
         subject = tokens[on + 1..<to].text
         privileges = tokens[1..<on].split { $0.depth == 0 && $0.word == "," }.map { privilege in
-            let columns: [String] = privilege.filter { $0.depth > 0 && $0.word != "," }.map { Quoting.identifier($0.content) }
-            return privilege.prefix { $0.word != "(" }.text + (columns.isEmpty ? "" : " (\(columns.sorted().joined(separator: ", ")))")
+            let columns: [String] = privilege.filter { $0.depth > 0 && $0.word != "," }.map {
+                Quoting.identifier($0.content)
+            }
+            return privilege.prefix { $0.word != "(" }.text
+                + (columns.isEmpty ? "" : " (\(columns.sorted().joined(separator: ", ")))")
         }.filter { $0 != "USAGE" }.sorted()
         if isEmpty { return nil }
     }
@@ -44,18 +49,23 @@ struct Grant: Equatable, Sendable, CustomStringConvertible {
 
     /// The part of a difference's name that tells an account's grants apart.
     var aspect: String {
-        let name: String = DDLToken.split(subject).map { $0.isName || !$0.blanks.isEmpty ? ($0.blanks.isEmpty ? "" : ":") + $0.content : $0.word }
-            .joined()
+        let name: String = DDLToken.split(subject).map {
+            $0.isName || !$0.blanks.isEmpty ? ($0.blanks.isEmpty ? "" : ":") + $0.content : $0.word
+        }
+        .joined()
         return kind == .defaultRole ? "default-role" : (kind == .role ? "role:" : isProxy ? "proxy:" : "grant:") + name
     }
 
     private var object: String {
-        kind == .role || kind == .defaultRole ? subject : "\(privileges.isEmpty ? "USAGE" : privileges.joined(separator: ", ")) ON \(subject)"
+        kind == .role || kind == .defaultRole
+            ? subject : "\(privileges.isEmpty ? "USAGE" : privileges.joined(separator: ", ")) ON \(subject)"
     }
     private var option: String { isDelegable ? " WITH \(kind == .role ? "ADMIN" : "GRANT") OPTION" : "" }
     var description: String { object + option }
 
-    var summary: String { privileges.count > 6 ? "\(privileges.prefix(5).joined(separator: ", ")) and others ON \(subject)" : description }
+    var summary: String {
+        privileges.count > 6 ? "\(privileges.prefix(5).joined(separator: ", ")) and others ON \(subject)" : description
+    }
 
     func grantSQL(to account: String) -> String {
         kind == .defaultRole ? "SET DEFAULT ROLE \(subject) FOR \(account)" : "GRANT \(object) TO \(account)\(option)"

@@ -26,7 +26,8 @@ enum MySQLSpelling {
         let kept: [DDLToken] = tokens.enumerated().filter { index, token in
             let isInExpression: Bool = hasExpressions && token.depth > 0 || defaultValue.contains(index)
             guard isInExpression else { return token.word != "null" && token.word != "(" && token.word != ")" }
-            return token.isName || token.isString || token.isNumber || token.word.hasPrefix("x'") || ["-", "."].contains(token.word)
+            return token.isName || token.isString || token.isNumber || token.word.hasPrefix("x'")
+                || ["-", "."].contains(token.word)
         }.map(\.element)
         // MySQL quotes numbers, and MariaDB quotes more names.
         return kept.flatMap { ($0.isString ? $0.content : $0.content.lowercased()).utf8 }
@@ -35,7 +36,9 @@ enum MySQLSpelling {
     /// The server rewrites a view, but keeps the body of any other program.
     static func key(ofProgram program: [DDLToken], isView: Bool) -> [UInt8] {
         var tokens: [DDLToken] = withoutDisplayWidths(program)
-        guard !isView else { return Array(Set(tokens.filter { $0.isName || $0.isString }.map(\.word)).sorted().joined().utf8) }
+        guard !isView else {
+            return Array(Set(tokens.filter { $0.isName || $0.isString }.map(\.word)).sorted().joined().utf8)
+        }
         tokens.replace("json", with: " longtext")
         for phrase in ["charset _", "collate _"] { tokens.replace(phrase) }
         return tokens.flatMap(\.bytes)

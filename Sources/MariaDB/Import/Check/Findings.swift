@@ -10,14 +10,27 @@ final class Findings {
 
     var hasObstacle: Bool { all.contains { $0.severity == .obstacle } }
 
-    func add(_ severity: ImportFinding.Severity, _ check: String, _ message: String, _ fix: String, naming name: String? = nil) {
+    func add(
+        _ severity: ImportFinding.Severity,
+        _ check: String,
+        _ message: String,
+        _ fix: String,
+        naming name: String? = nil
+    ) {
         if let name { named.append(name) }
         let earlier: Int = all.count { $0.check == check && $0.severity == severity }
         // A difference counts as named only if the operator can read about it.
         if earlier < Self.listedMax || name != nil {
             all.append(ImportFinding(severity, check: check, message: message, fix: fix))
         } else if earlier == Self.listedMax {
-            all.append(ImportFinding(severity, check: check, message: "More findings are of the same kind.", fix: "Fix these, and check again."))
+            all.append(
+                ImportFinding(
+                    severity,
+                    check: check,
+                    message: "More findings are of the same kind.",
+                    fix: "Fix these, and check again."
+                )
+            )
         }
     }
 

@@ -23,13 +23,19 @@ struct SchemaCheck {
         let name: String = table.quotedName
         if !table.isTransactional, !Conversion.isConverted(engine: table.engine) {
             return ImportFinding(
-                .obstacle, check: "unsupported-engine", message: "The table \(name) uses the engine \(table.engine), which cannot be imported.",
-                fix: "ALTER TABLE \(name) ENGINE=InnoDB;")
+                .obstacle,
+                check: "unsupported-engine",
+                message: "The table \(name) uses the engine \(table.engine), which cannot be imported.",
+                fix: "ALTER TABLE \(name) ENGINE=InnoDB;"
+            )
         }
         guard table.period.first?.type == "bigint" else { return nil }
         return ImportFinding(
-            .obstacle, check: "versioning", message: "The table \(name) is versioned by transaction IDs.",
-            fix: "ALTER TABLE \(name) DROP SYSTEM VERSIONING;")
+            .obstacle,
+            check: "versioning",
+            message: "The table \(name) is versioned by transaction IDs.",
+            fix: "ALTER TABLE \(name) DROP SYSTEM VERSIONING;"
+        )
     }
 
     func run(_ cluster: TargetCluster, mayRead: Bool) throws(OperationFailure) {
@@ -47,8 +53,11 @@ struct SchemaCheck {
         let neededMiB = tables.reduce(0) { $0 + $1.bytes } >> 19
         if let freeMiB = FileTree.freeBytes(in: cluster.settings.dataDirectory).map({ $0 >> 20 }), freeMiB < neededMiB {
             findings.add(
-                .obstacle, "disk-space", "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
-                "Enlarge the disks.")
+                .obstacle,
+                "disk-space",
+                "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
+                "Enlarge the disks."
+            )
         }
     }
 
@@ -62,36 +71,60 @@ struct SchemaCheck {
             if Conversion.isConverted(engine: table.engine) {
                 let wait =
                     "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."
-                    + (["CSV", "ARCHIVE"].contains(table.engine) ? " After cutover --reverse, the old server cannot follow an UPDATE of it." : "")
+                    + (["CSV", "ARCHIVE"].contains(table.engine)
+                        ? " After cutover --reverse, the old server cannot follow an UPDATE of it." : "")
                 findings.add(
-                    .warning, "engine", "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)", "ALTER TABLE \(name) ENGINE=InnoDB;")
+                    .warning,
+                    "engine",
+                    "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)",
+                    "ALTER TABLE \(name) ENGINE=InnoDB;"
+                )
             }
             if !table.hasKey {
                 findings.add(
-                    .warning, "table-without-key", "The table \(name) has no primary key, so each changed row costs a scan.",
-                    "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
+                    .warning,
+                    "table-without-key",
+                    "The table \(name) has no primary key, so each changed row costs a scan.",
+                    "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;"
+                )
             }
             for column in table.zonedColumns where !["UTC", "+00:00"].contains(zone) {
                 findings.add(
-                    .warning, "generated-column",
-                    "The column \(name).\(Quoting.identifier(column.name)) is computed again in UTC. If a value changes, the cutover fails.",
-                    "Make it an ordinary column that triggers fill.")
+                    .warning,
+                    "generated-column",
+                    """
+                    The column \(name).\(Quoting.identifier(column.name)) is computed again in UTC. If a value \
+                    changes, the cutover fails.
+                    """,
+                    "Make it an ordinary column that triggers fill."
+                )
             }
         }
     }
 
     private func checkCollations() throws(OperationFailure) {
         let collations = try source.textColumn(
-            "SELECT DISTINCT COLLATION_NAME FROM information_schema.COLUMNS WHERE COLLATION_NAME IS NOT NULL AND \(Table.isImported("TABLE_SCHEMA"))")
+            """
+            SELECT DISTINCT COLLATION_NAME FROM information_schema.COLUMNS WHERE COLLATION_NAME IS NOT NULL AND \
+            \(Table.isImported("TABLE_SCHEMA"))
+            """
+        )
         for collation in collations {
             let mapped = Conversion.collation(collation)
-            let fix = "Convert those tables with ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci."
+            let fix =
+                """
+                Convert those tables with ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE \
+                utf8mb4_unicode_520_ci.
+                """
             if (try? target.run("SET collation_database = \(Quoting.stringLiteral(mapped))")) == nil {
                 findings.add(.obstacle, "collation", "The cluster's MariaDB lacks the collation \(collation).", fix)
             } else if mapped != collation, !source.isMariaDB {
                 findings.add(
-                    .warning, "collation", "The collation \(collation) becomes \(mapped), which can sort differently.",
-                    "Test the application's queries.")
+                    .warning,
+                    "collation",
+                    "The collation \(collation) becomes \(mapped), which can sort differently.",
+                    "Test the application's queries."
+                )
             }
         }
     }
@@ -101,11 +134,15 @@ struct SchemaCheck {
             """
             SELECT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) FROM information_schema.COLUMNS \
             WHERE CHARACTER_SET_NAME = 'utf8mb4' AND COLUMN_TYPE LIKE '%?%' AND \(Table.isImported("TABLE_SCHEMA"))
-            """)
+            """
+        )
         for name in suspects {
             findings.add(
-                .warning, "definition", "A member of \(name) has a ?, which MySQL also prints for characters such as emoji.",
-                "If it stands for one, make the column a VARCHAR.")
+                .warning,
+                "definition",
+                "A member of \(name) has a ?, which MySQL also prints for characters such as emoji.",
+                "If it stands for one, make the column a VARCHAR."
+            )
         }
     }
 
@@ -115,25 +152,42 @@ struct SchemaCheck {
             """
             SELECT CONSTRAINT_SCHEMA, TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS \
             WHERE DELETE_RULE NOT IN ('RESTRICT', 'NO ACTION') OR UPDATE_RULE NOT IN ('RESTRICT', 'NO ACTION')
-            """)
+            """
+        )
         for table in versioned where children.contains([table.database, table.name]) {
             findings.add(
-                .warning, "cascade", "Rows that a cascade changes in the system-versioned table \(table.quotedName) get other times on each server.",
-                "Make its foreign keys RESTRICT, and change the rows with statements or a trigger.", naming: "\(table.qualifiedName):history")
+                .warning,
+                "cascade",
+                """
+                Rows that a cascade changes in the system-versioned table \(table.quotedName) get other times on each \
+                server.
+                """,
+                "Make its foreign keys RESTRICT, and change the rows with statements or a trigger.",
+                naming: "\(table.qualifiedName):history"
+            )
         }
     }
 
     /// The ALTER TABLE with which `Counters` corrects a counter turns a short hash key into a B-tree.
     private func checkHashKeys() throws(OperationFailure) {
         let hashed: [QualifiedName] = try source.textRows(
-            "SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE INDEX_TYPE = 'HASH' AND \(Table.isImported("TABLE_SCHEMA"))"
+            """
+            SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE INDEX_TYPE = 'HASH' AND \
+            \(Table.isImported("TABLE_SCHEMA"))
+            """
         ).map { QualifiedName(database: $0[0], table: $0[1]) }
-        let hasCounter: String = "SELECT AUTO_INCREMENT IS NOT NULL AND ENGINE <> 'MEMORY' FROM information_schema.TABLES"
+        let hasCounter: String =
+            "SELECT AUTO_INCREMENT IS NOT NULL AND ENGINE <> 'MEMORY' FROM information_schema.TABLES"
         for table in hashed where try source.textValue("\(hasCounter) WHERE \(table.catalogCondition)") == "1" {
             findings.add(
-                .warning, "hash-key",
-                "If the cutover corrects the counter of \(table.quoted), each USING HASH key that fits a B-tree becomes a plain unique key.",
-                "Such a key refuses the same rows, so applications need no change.")
+                .warning,
+                "hash-key",
+                """
+                If the cutover corrects the counter of \(table.quoted), each USING HASH key that fits a B-tree becomes \
+                a plain unique key.
+                """,
+                "Such a key refuses the same rows, so applications need no change."
+            )
         }
     }
 
@@ -154,27 +208,45 @@ struct SchemaCheck {
             do throws(OperationFailure) { try definition.read(from: source) } catch {
                 if error.isTransient { throw error }
                 if Definition.absenceErrors.contains(error.number) { continue }
-                findings.add(.obstacle, "damaged", "The \(definition.label) cannot be opened on \(error).", "Repair it, restore it or drop it.")
+                findings.add(
+                    .obstacle,
+                    "damaged",
+                    "The \(definition.label) cannot be opened on \(error).",
+                    "Repair it, restore it or drop it."
+                )
                 continue
             }
             let original: DDLText = definition.sql
             findings.add(conversion.apply(to: &definition))
             if definition.kind == .sequence, definition.sql != original {
-                findings.add(.warning, "engine", "The \(definition.label) becomes InnoDB.", "ALTER TABLE \(definition.quotedName) ENGINE=InnoDB;")
+                findings.add(
+                    .warning,
+                    "engine",
+                    "The \(definition.label) becomes InnoDB.",
+                    "ALTER TABLE \(definition.quotedName) ENGINE=InnoDB;"
+                )
             }
-            if isConverted, definition.table?.items.contains(where: { $0.has("fulltext key") }) == true { warnOfFullText(in: definition) }
+            if isConverted, definition.table?.items.contains(where: { $0.has("fulltext key") }) == true {
+                warnOfFullText(in: definition)
+            }
             try checkCreation(of: definition)
             if isForeign, definition.kind.isProgram { try checkCalls(in: definition) }
         }
     }
 
     private func checkView(_ view: Definition) throws(OperationFailure) {
-        do throws(OperationFailure) { try source.run("PREPARE probe FROM \(Quoting.stringLiteral("SELECT * FROM " + view.quotedName))") } catch {
+        do throws(OperationFailure) {
+            try source.run("PREPARE probe FROM \(Quoting.stringLiteral("SELECT * FROM " + view.quotedName))")
+        } catch {
             if error.isTransient { throw error }
             guard Self.invalidViewErrors.contains(error.number) else { return }
             findings.add(
-                .warning, "view", "The \(view.label) refers to something that does not exist, so it may be left out.", "Repair it or drop it.",
-                naming: "\(view.plainName):view")
+                .warning,
+                "view",
+                "The \(view.label) refers to something that does not exist, so it may be left out.",
+                "Repair it or drop it.",
+                naming: "\(view.plainName):view"
+            )
         }
     }
 
@@ -188,15 +260,20 @@ struct SchemaCheck {
             return true
         }
         let tokens: [DDLToken] = DDLToken.split(program.sql.bytes)
-        let calls: [Int] = tokens.indices.dropFirst().dropLast().filter { tokens[$0 + 1].word == "(" && tokens[$0 - 1].word != "." }
+        let calls: [Int] = tokens.indices.dropFirst().dropLast().filter {
+            tokens[$0 + 1].word == "(" && tokens[$0 - 1].word != "."
+        }
         for name in Set(calls.map { tokens[$0].word }).sorted() where name.wholeMatch(of: /[a-z][a-z0-9_]*/) != nil {
             // MySQL reserves some words that MariaDB takes for names, and reports a syntax error for them.
             guard try !isBuiltIn(name, on: target), try isBuiltIn(name, on: source),
                 try source.syntaxError(in: Array("SELECT \(name)(1)".utf8)) == nil
             else { continue }
             findings.add(
-                .obstacle, "conversion", "The \(program.label) calls \(name)(), which the cluster's MariaDB lacks.",
-                "Change it on the source, or drop it and create it again after the cutover.")
+                .obstacle,
+                "conversion",
+                "The \(program.label) calls \(name)(), which the cluster's MariaDB lacks.",
+                "Change it on the source, or drop it and create it again after the cutover."
+            )
         }
     }
 
@@ -205,18 +282,25 @@ struct SchemaCheck {
             "\"innodb_ft_min_token_size\": \"\(variables["ft_min_word_len"] ?? "4")\""
             + (variables["ft_stopword_file"] == "" ? " and \"innodb_ft_enable_stopword\": \"OFF\"" : "")
         findings.add(
-            .warning, "fulltext",
-            "Full-text searches in \(table.quotedName) will find other rows, because InnoDB has its own word lengths, stopwords and ranking.",
-            "Set \(options) in database.options on all nodes before the import, and test the application's searches.")
+            .warning,
+            "fulltext",
+            """
+            Full-text searches in \(table.quotedName) will find other rows, because InnoDB has its own word lengths, \
+            stopwords and ranking.
+            """,
+            "Set \(options) in database.options on all nodes before the import, and test the application's searches."
+        )
     }
 
-    /// Lets the cluster's server judge the definition. A temporary table cannot have every feature, so only the syntax of
-    /// those is checked.
+    /// Lets the cluster's server judge the definition. A temporary table cannot have every feature, so only the syntax
+    /// of those is checked.
     private func checkCreation(of definition: Definition) throws(OperationFailure) {
         var refusal: OperationFailure?
         do throws(OperationFailure) {
             try target.run("SET SESSION sql_mode=\(Quoting.stringLiteral(definition.session["sql_mode"] ?? ""))")
-            refusal = try target.syntaxError(in: definition.table?.statement(named: definition.quotedName) ?? definition.sql.bytes)
+            refusal = try target.syntaxError(
+                in: definition.table?.statement(named: definition.quotedName) ?? definition.sql.bytes
+            )
         } catch {
             if error.isTransient { throw error }
             refusal = error
@@ -229,24 +313,37 @@ struct SchemaCheck {
             table.partitions = []
             do throws(OperationFailure) {
                 try target.run(
-                    bytes: "SET STATEMENT innodb_strict_mode=1 FOR ".utf8 + table.statement(named: "mysql.ddbnode_check", isTemporary: true))
+                    bytes: "SET STATEMENT innodb_strict_mode=1 FOR ".utf8
+                        + table.statement(named: "mysql.ddbnode_check", isTemporary: true)
+                )
                 try target.run("DROP TEMPORARY TABLE mysql.ddbnode_check")
             } catch {
                 if error.isTransient { throw error }
-                if !report(error, of: definition), !source.isMariaDB, !Self.trialErrors.contains(error.number) { refusal = error }
+                if !report(error, of: definition), !source.isMariaDB, !Self.trialErrors.contains(error.number) {
+                    refusal = error
+                }
             }
         }
         guard let refusal else { return }
-        let hasExpression: Bool = definition.table?.items.contains { $0.has("key _ ( (") || !$0[0].isName && $0.has("key") && $0.has(", (") } == true
+        let hasExpression: Bool =
+            definition.table?.items.contains { $0.has("key _ ( (") || !$0[0].isName && $0.has("key") && $0.has(", (") }
+            == true
         findings.add(
-            .obstacle, "conversion", "The \(definition.label) cannot be created on \(refusal).",
-            hasExpression ? "Replace its functional index with an index on a generated column." : "Change it on the source.")
+            .obstacle,
+            "conversion",
+            "The \(definition.label) cannot be created on \(refusal).",
+            hasExpression
+                ? "Replace its functional index with an index on a generated column." : "Change it on the source."
+        )
     }
 
     /// Returns false for an error that InnoDB's own limits do not explain.
     private func report(_ error: OperationFailure, of table: Definition) -> Bool {
         let problems: [UInt32: (ImportFinding.Severity, String, String)] = [
-            1075: (.obstacle, "has no index that begins with its AUTO_INCREMENT column", "Add one. New values are then unique in the table."),
+            1075: (
+                .obstacle, "has no index that begins with its AUTO_INCREMENT column",
+                "Add one. New values are then unique in the table."
+            ),
             1071: (.obstacle, "has a key that is too long", "Shorten the key."),
             1118: (.warning, "can have rows that are too long", "Change some of its CHAR or VARCHAR columns to TEXT."),
         ]
@@ -261,7 +358,9 @@ extension BlockingConnection {
     func syntaxError(in sql: [UInt8]) throws(OperationFailure) -> OperationFailure? {
         // These are a syntax error, and an unknown parser, collation, data type or privilege.
         let numbers: Set<UInt32> = [1064, 1128, 1273, 4161, 1144]
-        do throws(OperationFailure) { try run("SET @probe = CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)", "PREPARE probe FROM @probe") } catch {
+        do throws(OperationFailure) {
+            try run("SET @probe = CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)", "PREPARE probe FROM @probe")
+        } catch {
             if error.isTransient { throw error }
             return numbers.contains(error.number) ? error : nil
         }

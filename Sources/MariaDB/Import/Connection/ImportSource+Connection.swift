@@ -11,12 +11,15 @@ extension ImportSource {
         try connection.run(
             "SET NAMES utf8mb4",
             """
-            SET SESSION sql_mode='NO_DIR_IN_CREATE', time_zone='+00:00', autocommit=1, wait_timeout=86400, net_write_timeout=86400, \
-            lock_wait_timeout=3, sql_select_limit=\(UInt64.max), sql_big_selects=1, sql_quote_show_create=1, completion_type=0
+            SET SESSION sql_mode='NO_DIR_IN_CREATE', time_zone='+00:00', autocommit=1, wait_timeout=86400, \
+            net_write_timeout=86400, lock_wait_timeout=3, sql_select_limit=\(UInt64.max), sql_big_selects=1, \
+            sql_quote_show_create=1, completion_type=0
             """,
             connection.isMariaDB
                 ? "SET SESSION max_statement_time=0, idle_transaction_timeout=0, idle_readonly_transaction_timeout=0"
-                : "SET SESSION max_execution_time=0, information_schema_stats_expiry=0", "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+                : "SET SESSION max_execution_time=0, information_schema_stats_expiry=0",
+            "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"
+        )
         return connection
     }
 
@@ -24,8 +27,14 @@ extension ImportSource {
     private func logIn(timeoutSeconds: UInt32) throws(OperationFailure) -> BlockingConnection {
         func open(usesTLS: Bool, trusting file: String? = nil) throws(OperationFailure) -> BlockingConnection {
             try BlockingConnection(
-                .tcp(host: address.host, port: address.port), name: "the source \(address)", user: user, password: password,
-                timeoutSeconds: timeoutSeconds, usesTLS: usesTLS, trustedCAs: file)
+                .tcp(host: address.host, port: address.port),
+                name: "the source \(address)",
+                user: user,
+                password: password,
+                timeoutSeconds: timeoutSeconds,
+                usesTLS: usesTLS,
+                trustedCAs: file
+            )
         }
         guard !trustedCAs.isEmpty else {
             do throws(OperationFailure) { return try open(usesTLS: true) } catch {
@@ -34,9 +43,13 @@ extension ImportSource {
             }
         }
         // The library takes certificates only from a file.
-        let directory: String = try OperationFailure.catching { () throws(SystemError) in try FileTree.createTemporary(prefix: "ddbnode-import") }
+        let directory: String = try OperationFailure.catching { () throws(SystemError) in
+            try FileTree.createTemporary(prefix: "ddbnode-import")
+        }
         defer { try? FileTree.remove(directory) }
-        try OperationFailure.catching { () throws(SystemError) in try FileIO.write(Array(trustedCAs.utf8), toFile: directory + "/ca.pem") }
+        try OperationFailure.catching { () throws(SystemError) in
+            try FileIO.write(Array(trustedCAs.utf8), toFile: directory + "/ca.pem")
+        }
         do throws(OperationFailure) { return try open(usesTLS: true, trusting: directory + "/ca.pem") } catch {
             guard error.number == BlockingConnection.tlsErrorNumber else { throw error }
             throw error.adding("its certificate must name \(address.host), and be signed by a CA of --source-ca")
@@ -53,6 +66,8 @@ extension ImportSource {
 
     /// Returns nil if the key is another one.
     static func password(sealed: String, key: [UInt8]) -> String? {
-        Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map { String(decoding: $0, as: UTF8.self) }
+        Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map {
+            String(decoding: $0, as: UTF8.self)
+        }
     }
 }

@@ -29,7 +29,9 @@ struct TargetCluster: Sendable {
     var key: [UInt8] { Array(settings.key.utf8) }
 
     /// - Parameter slot: nil for a connection that only reads.
-    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection { try connect(slot, user: settings.user, password: settings.password) }
+    func connect(_ slot: Slot?) throws(OperationFailure) -> BlockingConnection {
+        try connect(slot, user: settings.user, password: settings.password)
+    }
 
     /// Returns the variables that a client's new session gets. The node sets some of them itself.
     func sessionVariables() throws(OperationFailure) -> [String: String] {
@@ -57,7 +59,12 @@ struct TargetCluster: Sendable {
     }
 
     private func connect(_ slot: Slot?, user: String, password: String) throws(OperationFailure) -> BlockingConnection {
-        let connection = try BlockingConnection.forLoading(socket: settings.socket, name: "the cluster's database", user: user, password: password)
+        let connection = try BlockingConnection.forLoading(
+            socket: settings.socket,
+            name: "the cluster's database",
+            user: user,
+            password: password
+        )
         if let slot { try Self.lock(slot.number, on: connection) }
         return connection
     }

@@ -7,9 +7,10 @@ enum GatewayAccountList {
     static func create(on connection: BlockingConnection) throws(OperationFailure) {
         try connection.run(
             """
-            CREATE TABLE IF NOT EXISTS ddbnode.gateway_accounts (user VARCHAR(128), address VARCHAR(64), original_host VARCHAR(255) NOT NULL, \
-            PRIMARY KEY (user, address)) ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin
-            """)
+            CREATE TABLE IF NOT EXISTS ddbnode.gateway_accounts (user VARCHAR(128), address VARCHAR(64), original_host \
+            VARCHAR(255) NOT NULL, PRIMARY KEY (user, address)) ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin
+            """
+        )
     }
 
     /// Each row has the user, the copy's host and the original's host.
@@ -22,8 +23,11 @@ enum GatewayAccountList {
         try rows(on: connection).map { Account(user: $0[0], host: $0[1], isRole: false, plugin: "") }
     }
 
-    static func add(_ original: Account, at address: String, on connection: BlockingConnection) throws(OperationFailure) {
-        let row: String = [original.user, address, original.host].map { Quoting.stringLiteral($0) }.joined(separator: ", ")
+    static func add(_ original: Account, at address: String, on connection: BlockingConnection) throws(OperationFailure)
+    {
+        let row: String = [original.user, address, original.host].map { Quoting.stringLiteral($0) }.joined(
+            separator: ", "
+        )
         try connection.run("REPLACE INTO ddbnode.gateway_accounts VALUES (\(row))")
     }
 

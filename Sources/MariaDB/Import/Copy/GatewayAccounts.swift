@@ -3,14 +3,16 @@ import BlockingClient
 import ClusterModel
 import Glibc
 
-/// `ddbnode gateway allow`: copies local accounts to the addresses of gateways. The originals stay, as definers and for the way back.
+/// `ddbnode gateway allow`: copies local accounts to the addresses of gateways. The originals stay, as definers and for
+/// the way back.
 struct GatewayAccounts {
     let cluster: TargetCluster
     let connection: BlockingConnection
     /// During an import, only its own account may grant the roles.
     let isImporting: Bool
 
-    /// Returns an address as the server spells it. Nil for anything but one machine's address, because the server reads other texts as patterns.
+    /// Returns an address as the server spells it. Nil for anything but one machine's address, because the server reads
+    /// other texts as patterns.
     static func host(_ address: String) -> String? {
         var bytes: [UInt8] = [UInt8](repeating: 0, count: 16)
         var text: [CChar] = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
@@ -19,7 +21,9 @@ struct GatewayAccounts {
             inet_ntop(family, bytes, &text, socklen_t(text.count)) != nil
         else { return nil }
         let spelled: String = String(decoding: text.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        if family == AF_INET6, spelled.contains(".") { return spelled.split(separator: ":").last.flatMap { host(String($0)) } }
+        if family == AF_INET6, spelled.contains(".") {
+            return spelled.split(separator: ":").last.flatMap { host(String($0)) }
+        }
         return GatewayLogins.isLocal(spelled) ? nil : spelled
     }
 
@@ -33,19 +37,29 @@ struct GatewayAccounts {
         var originals: [String: Account] = [:]
         for name in names {
             let found: [Account] = local.filter { $0.plainName == name || $0.user == name }
-            guard let account = found.first, found.count == 1, originals.updateValue(account, forKey: account.user) == nil else {
+            guard let account = found.first, found.count == 1,
+                originals.updateValue(account, forKey: account.user) == nil
+            else {
                 let listed: String = local.prefix(20).map(\.plainName).joined(separator: ", ")
                 throw OperationFailure(
                     "nothing was changed, because \(name) does not name exactly one local account of a further user. "
-                        + (local.isEmpty ? "The cluster has none." : "The cluster has \(listed)."))
+                        + (local.isEmpty ? "The cluster has none." : "The cluster has \(listed).")
+                )
             }
             guard account.plugin != "unix_socket" else {
-                throw OperationFailure("nothing was changed, because \(account.plainName) logs in by unix_socket, which a gateway cannot pass on")
+                throw OperationFailure(
+                    """
+                    nothing was changed, because \(account.plainName) logs in by unix_socket, which a gateway cannot \
+                    pass on
+                    """
+                )
             }
             if let taken = all.first(where: {
                 $0.user == account.user && addresses.contains($0.host) && !copies.contains(ImportedObjects.key(of: $0))
             }) {
-                throw OperationFailure("nothing was changed, because \(taken.plainName) exists already, and is not a copy; drop it first")
+                throw OperationFailure(
+                    "nothing was changed, because \(taken.plainName) exists already, and is not a copy; drop it first"
+                )
             }
         }
         if copies.isEmpty { try GatewayAccountList.create(on: connection) }
@@ -63,7 +77,8 @@ struct GatewayAccounts {
     func renew() throws(OperationFailure) -> [ImportFinding] {
         let all: [Account] = try Account.list(on: connection)
         var findings: [ImportFinding] = []
-        for row in try GatewayAccountList.rows(on: connection) where all.contains(where: { [$0.user, $0.host] == [row[0], row[1]] }) {
+        for row in try GatewayAccountList.rows(on: connection)
+        where all.contains(where: { [$0.user, $0.host] == [row[0], row[1]] }) {
             if let original = all.first(where: { [$0.user, $0.host] == [row[0], row[2]] }) {
                 findings += try copy(original, to: row[1])
             } else {
@@ -77,13 +92,19 @@ struct GatewayAccounts {
         var original: Account = listed
         try original.read(from: connection)
         let name: String = Account(user: original.user, host: address, isRole: false, plugin: "").quotedName
-        let target: BlockingConnection = isImporting ? try cluster.connectForAccounts(creatingOn: connection) : connection
+        let target: BlockingConnection =
+            isImporting ? try cluster.connectForAccounts(creatingOn: connection) : connection
         try target.run("SET timestamp = \(original.passwordTime?.description ?? "DEFAULT")")
         defer { try? target.run("SET timestamp = DEFAULT") }
         let login: [String] = original.login.map {
-            $0.replacing(original.quotedName, with: name, maxReplacements: 1).replacing(#/^CREATE /#, with: "CREATE OR REPLACE ")
+            $0.replacing(original.quotedName, with: name, maxReplacements: 1).replacing(
+                #/^CREATE /#,
+                with: "CREATE OR REPLACE "
+            )
         }
-        guard login.allSatisfy({ $0.contains(name) }) else { throw OperationFailure("the definition of \(original.plainName) cannot be read") }
+        guard login.allSatisfy({ $0.contains(name) }) else {
+            throw OperationFailure("the definition of \(original.plainName) cannot be read")
+        }
         // The server's message can quote a password hash.
         if let refusal = try AccountCopy.refusal(of: login, on: target) {
             throw OperationFailure("the cluster refuses \(name) with error \(refusal.number)")
@@ -91,10 +112,16 @@ struct GatewayAccounts {
         // Only a role's administrators may grant it, and the node is none of them.
         let copiesRoles: Bool = !isImporting && original.grants.contains { $0.kind == .role }
         if copiesRoles {
-            let (user, host): (String, String) = (Quoting.stringLiteral(original.user), Quoting.stringLiteral(original.host))
+            let (user, host): (String, String) = (
+                Quoting.stringLiteral(original.user), Quoting.stringLiteral(original.host)
+            )
             try target.run(
-                "REPLACE INTO mysql.roles_mapping SELECT \(Quoting.stringLiteral(address)), User, Role, Admin_option FROM mysql.roles_mapping WHERE User = \(user) AND Host = \(host)",
-                "FLUSH PRIVILEGES")
+                """
+                REPLACE INTO mysql.roles_mapping SELECT \(Quoting.stringLiteral(address)), User, Role, Admin_option \
+                FROM mysql.roles_mapping WHERE User = \(user) AND Host = \(host)
+                """,
+                "FLUSH PRIVILEGES"
+            )
         }
         var findings: [ImportFinding] = []
         for grant in original.grants.filter({ $0.kind != .defaultRole && !(copiesRoles && $0.kind == .role) })
@@ -103,8 +130,12 @@ struct GatewayAccounts {
             guard let refusal = try AccountCopy.refusal(of: [grant.grantSQL(to: name)], on: target) else { continue }
             findings.append(
                 ImportFinding(
-                    .warning, check: "privilege", message: "The account \(name) lacks \(grant.summary): \(refusal).",
-                    fix: grant.grantSQL(to: name) + ";"))
+                    .warning,
+                    check: "privilege",
+                    message: "The account \(name) lacks \(grant.summary): \(refusal).",
+                    fix: grant.grantSQL(to: name) + ";"
+                )
+            )
         }
         return findings
     }

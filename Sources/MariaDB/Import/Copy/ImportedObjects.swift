@@ -8,7 +8,8 @@ enum ImportedObjects {
     static func key(ofSetting name: String) -> String { "setting " + name }
 
     static func existing(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try databases(on: target).map { "database " + $0 } + Account.list(on: target).map(key) + settings(on: target).map(key)
+        try databases(on: target).map { "database " + $0 } + Account.list(on: target).map(key)
+            + settings(on: target).map(key)
             + publicGrants(on: target).map(key)
     }
 
@@ -16,13 +17,19 @@ enum ImportedObjects {
     static func drop(_ record: ImportRecord) throws(OperationFailure) {
         let target = record.connection
         let existing = record.list(.existing)
-        let populated = Set(try Definition.list(on: target).filter { $0.kind != .database }.map { Quoting.identifier($0.database) })
+        let populated = Set(
+            try Definition.list(on: target).filter { $0.kind != .database }.map { Quoting.identifier($0.database) }
+        )
         for name in try databases(on: target) {
             let isKept = existing.contains("database " + name)
-            if !isKept || populated.contains(name) { try target.run(isKept ? "CREATE OR REPLACE DATABASE \(name)" : "DROP DATABASE \(name)") }
+            if !isKept || populated.contains(name) {
+                try target.run(isKept ? "CREATE OR REPLACE DATABASE \(name)" : "DROP DATABASE \(name)")
+            }
         }
         for account in try Account.list(on: target)
-        where !existing.contains(key(of: account)) && !account.isPublic && (!account.isReserved || account.user == TargetCluster.accountsUser) {
+        where !existing.contains(key(of: account)) && !account.isPublic
+            && (!account.isReserved || account.user == TargetCluster.accountsUser)
+        {
             try target.run(account.dropSQL)
         }
         try GatewayAccountList.empty(on: target)
@@ -31,7 +38,9 @@ enum ImportedObjects {
         }
         // Release 0.2.0 has also copied the variables in `nodeLimits`.
         for name in try settings(on: target)
-        where !existing.contains(key(ofSetting: name)) && (SourceSettings.copiedVariables + SourceSettings.nodeLimits.keys).contains(name) {
+        where !existing.contains(key(ofSetting: name))
+            && (SourceSettings.copiedVariables + SourceSettings.nodeLimits.keys).contains(name)
+        {
             try target.run("DELETE FROM ddbnode.settings WHERE name = '\(name)'")
         }
     }
@@ -43,7 +52,9 @@ enum ImportedObjects {
     }
 
     private static func databases(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try target.textColumn("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))").map(Quoting.identifier)
+        try target.textColumn(
+            "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE \(Table.isImported("SCHEMA_NAME"))"
+        ).map(Quoting.identifier)
     }
 
     private static func settings(on target: BlockingConnection) throws(OperationFailure) -> [String] {

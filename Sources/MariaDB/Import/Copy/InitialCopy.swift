@@ -18,16 +18,35 @@ struct InitialCopy {
         for database in try Definition.list(on: source) where database.kind == .database {
             try record.connection.run("DROP DATABASE IF EXISTS \(database.quotedName)")
         }
-        let image: SourceImage = try SourceImage.take(of: server, source, timeoutSeconds: Self.timeoutSeconds, definitions: { _ in true }) {
+        let image: SourceImage = try SourceImage.take(
+            of: server,
+            source,
+            timeoutSeconds: Self.timeoutSeconds,
+            definitions: { _ in true }
+        ) {
             () throws(OperationFailure) in try Table.imported(from: source)
         }
-        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: image.changed, from: source, cluster, record, progress).run(replacing: [])
+        let copy: ObjectCopy.Outcome = try ObjectCopy(
+            image,
+            spoiled: image.changed,
+            from: source,
+            cluster,
+            record,
+            progress
+        ).run(replacing: [])
         progress.describe("copying the settings")
         var notes: [String] = try SourceSettings(source, cluster).copy(record) + copy.notes
-        notes += try SourceCheck.leftOut(from: source, to: record.connection).map { "The import has left out \($0.things), because \($0.reason)." }
+        notes += try SourceCheck.leftOut(from: source, to: record.connection).map {
+            "The import has left out \($0.things), because \($0.reason)."
+        }
         let phase: ImportPhase = source.isMariaDB ? .following : .copied
         try StaleObjects(cluster, record).copyEnded(
-            spoiled: copy.spoiled, readPositions: copy.readPositions,
-            with: [.phase: phase.rawValue, .position: image.snapshot.position?.description ?? "", .notes: ImportRecord.encode(notes)])
+            spoiled: copy.spoiled,
+            readPositions: copy.readPositions,
+            with: [
+                .phase: phase.rawValue, .position: image.snapshot.position?.description ?? "",
+                .notes: ImportRecord.encode(notes),
+            ]
+        )
     }
 }

@@ -21,16 +21,25 @@ struct Recopy {
         func isWanted(_ definition: Definition) -> Bool {
             definition.kind.isProgram || definition.kind == .database || names.contains(definition.qualifiedName)
         }
-        let image: SourceImage = try SourceImage.take(of: server, source, timeoutSeconds: InitialCopy.timeoutSeconds, definitions: isWanted) {
-            () throws(OperationFailure) in try (Table.all(on: source) + Table.timeZoneTables(on: source)).filter { names.contains($0.qualifiedName) }
+        let image: SourceImage = try SourceImage.take(
+            of: server,
+            source,
+            timeoutSeconds: InitialCopy.timeoutSeconds,
+            definitions: isWanted
+        ) {
+            () throws(OperationFailure) in
+            try (Table.all(on: source) + Table.timeZoneTables(on: source)).filter { names.contains($0.qualifiedName) }
         }
         if let follower, try !follower.follow(for: .seconds(5), until: image.snapshot.position) { return }
         // The image has no reliable definition of a table that DDL has named meanwhile.
         let spoiled: Set<QualifiedName> = stale.tables.subtracting(names).union(image.changed.intersection(names))
-        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: spoiled, from: source, cluster, record, progress).run(replacing: names)
+        let copy: ObjectCopy.Outcome = try ObjectCopy(image, spoiled: spoiled, from: source, cluster, record, progress)
+            .run(replacing: names)
         follower?.objectsWereCopied(names)
         try stale.copyEnded(
-            spoiled: copy.spoiled, readPositions: copy.readPositions,
-            with: [.notes: record.notes(adding: copy.notes, dropping: ImportRecord.isAboutRefusedObject)])
+            spoiled: copy.spoiled,
+            readPositions: copy.readPositions,
+            with: [.notes: record.notes(adding: copy.notes, dropping: ImportRecord.isAboutRefusedObject)]
+        )
     }
 }

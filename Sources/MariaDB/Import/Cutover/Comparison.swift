@@ -5,8 +5,8 @@ import SystemIO
 
 /// Compares the source with the cluster at one binlog position, while both sides continue.
 ///
-/// DDL outdates a part of the result. Each further round compares the definitions again, and the rows of the tables that
-/// DDL has named.
+/// DDL outdates a part of the result. Each further round compares the definitions again, and the rows of the tables
+/// that DDL has named.
 final class Comparison {
     /// A checksum returns nothing until it has read its whole table.
     private static let timeoutSeconds: UInt32 = 6 * 3600
@@ -36,7 +36,13 @@ final class Comparison {
     var otherDifferences: [ImportDifference] = []
 
     /// - Parameter accepted: the names of the differences that the operator takes.
-    init(_ cluster: TargetCluster, _ record: ImportRecord, _ progress: ImportProgress, _ follower: BinlogFollower?, accepted: [String])
+    init(
+        _ cluster: TargetCluster,
+        _ record: ImportRecord,
+        _ progress: ImportProgress,
+        _ follower: BinlogFollower?,
+        accepted: [String]
+    )
         throws(OperationFailure)
     {
         self.cluster = cluster
@@ -50,7 +56,8 @@ final class Comparison {
     }
 
     var all: [ImportDifference] {
-        definitionDifferences + rowDifferences.values.joined().sorted { $0.name < $1.name } + accountDifferences + settingDifferences
+        definitionDifferences + rowDifferences.values.joined().sorted { $0.name < $1.name } + accountDifferences
+            + settingDifferences
             + otherDifferences
     }
 
@@ -58,14 +65,18 @@ final class Comparison {
     var unexpected: [ImportDifference] { all.filter { !$0.isAmong(allowed) } }
 
     func store(as id: String) throws(OperationFailure) {
-        try record.commit([.comparison: id, .differences: CommandMessage.encode(unexpected.prefix(Self.storedMax).map(\.row))])
+        try record.commit([
+            .comparison: id, .differences: CommandMessage.encode(unexpected.prefix(Self.storedMax).map(\.row)),
+        ])
     }
 
     /// Stores and throws any unexpected difference.
     func requireEquality() throws(OperationFailure) {
         guard case let found = unexpected, !found.isEmpty else { return }
         try store(as: "")
-        let names: String = found.prefix(10).map(\.name).joined(separator: ", ") + (found.count > 10 ? " and \(found.count - 10) more" : "")
+        let names: String =
+            found.prefix(10).map(\.name).joined(separator: ", ")
+            + (found.count > 10 ? " and \(found.count - 10) more" : "")
         throw OperationFailure("the two sides differ in \(names)")
     }
 
@@ -78,7 +89,9 @@ final class Comparison {
         progress.describe("comparing the settings")
         let settings: SourceSettings = try SourceSettings(source, cluster)
         // The binlog does not have SET GLOBAL.
-        if case let notes = try settings.copy(record), !notes.isEmpty { try record.commit([.notes: record.notes(adding: notes)]) }
+        if case let notes = try settings.copy(record), !notes.isEmpty {
+            try record.commit([.notes: record.notes(adding: notes)])
+        }
         settingDifferences = try settings.differing().sorted(by: <).map(settings.difference)
     }
 
@@ -100,13 +113,16 @@ final class Comparison {
         // The next update compares the definitions again.
         guard isFinal else { return definitionDifferences = [] }
         let names: String = (pendingTables ?? []).map(\.quoted).sorted().prefix(10).joined(separator: ", ")
-        throw OperationFailure("DDL on the source keeps changing \(names.isEmpty ? "its programs" : names); pause that, and try again")
+        throw OperationFailure(
+            "DDL on the source keeps changing \(names.isEmpty ? "its programs" : names); pause that, and try again"
+        )
     }
 
     private func noteFollowedDDL() {
         guard let follower else { return }
         pendingTables?.formUnion(follower.changes.tables)
-        areDefinitionsPending = areDefinitionsPending || follower.changes.hasOtherDDL || !follower.changes.tables.isEmpty
+        areDefinitionsPending =
+            areDefinitionsPending || follower.changes.hasOtherDDL || !follower.changes.tables.isEmpty
         follower.changes.tables = []
         follower.changes.hasOtherDDL = false
     }
@@ -126,7 +142,10 @@ final class Comparison {
         let scope: Set<QualifiedName>? = pendingTables
         let readsDefinitions: Bool = areDefinitionsPending
         let image: SourceImage = try SourceImage.take(
-            of: server, source, timeoutSeconds: Self.timeoutSeconds, definitions: readsDefinitions ? { _ in true } : nil
+            of: server,
+            source,
+            timeoutSeconds: Self.timeoutSeconds,
+            definitions: readsDefinitions ? { _ in true } : nil
         ) { () throws(OperationFailure) in
             // The comparison of definitions reports a table that the source cannot open.
             try (scope == nil ? Table.imported(from: source) : Table.all(on: source)).filter {
@@ -137,7 +156,9 @@ final class Comparison {
         let rows: RowComparison = try RowComparison(image.tables, image.snapshot)
         let lockedDuration: Duration = start.duration(to: .now)
         if let follower, try !follower.follow(for: Self.catchUpLimit, until: image.snapshot.position) {
-            throw OperationFailure("the cluster did not catch up in 60 s; wait until ddbnode import status shows no lag")
+            throw OperationFailure(
+                "the cluster did not catch up in 60 s; wait until ddbnode import status shows no lag"
+            )
         }
         // DDL before the image is part of it, but it outdates an earlier round's result for its tables.
         let earlier: Set<QualifiedName> = follower?.changes.tables ?? []
@@ -149,34 +170,49 @@ final class Comparison {
         }
         areDefinitionsPending = !unreliable.isEmpty || !record[.needsCopy].isEmpty
         start = .now
-        let found: RowComparison.Outcome = try rows.run(on: cluster.connect(nil), progress) { () throws(OperationFailure) in
+        let found: RowComparison.Outcome = try rows.run(on: cluster.connect(nil), progress) {
+            () throws(OperationFailure) in
             if let follower { try follower.follow(for: .milliseconds(1)) } else { SystemThread.pause(milliseconds: 5) }
         }
         if scope == nil { rowDuration = lockedDuration + start.duration(to: .now) }
         pendingTables = unreliable.union(scope.map(earlier.subtracting) ?? [])
         rowDifferences = rowDifferences.filter { scope?.contains($0.key) == false }.merging(found) { $1 }
-        // Unless DDL explains it, and a further round replaces it, a table that could not be read must not count as equal.
+        // Unless DDL explains it, and a further round replaces it, a table that could not be read must not count as
+        // equal.
         for table in image.tables
-        where found[table.qualifiedName] == nil && !definitionDifferences.contains(where: { $0.name == "\(table.qualifiedName):table" }) {
-            rowDifferences[table.qualifiedName] = [ImportDifference("\(table.qualifiedName):rows", source: "its columns", cluster: "other columns")]
+        where found[table.qualifiedName] == nil
+            && !definitionDifferences.contains(where: { $0.name == "\(table.qualifiedName):table" })
+        {
+            rowDifferences[table.qualifiedName] = [
+                ImportDifference("\(table.qualifiedName):rows", source: "its columns", cluster: "other columns")
+            ]
         }
         // DDL that the source has logged since may be the reason for a result.
-        if found.count < image.tables.count || found.values.contains(where: { !$0.isEmpty }) { _ = try follower?.catchUp(within: Self.catchUpLimit) }
+        if found.count < image.tables.count || found.values.contains(where: { !$0.isEmpty }) {
+            _ = try follower?.catchUp(within: Self.catchUpLimit)
+        }
         for name in (pendingTables ?? []).union(follower?.changes.tables ?? []) { rowDifferences[name] = nil }
     }
 
-    private func compareDefinitions(_ image: SourceImage, skipping unreliable: Set<QualifiedName>) throws(OperationFailure) {
+    private func compareDefinitions(_ image: SourceImage, skipping unreliable: Set<QualifiedName>)
+        throws(OperationFailure)
+    {
         func isReliable(_ definition: Definition) -> Bool { !(definition.owner.map(unreliable.contains) ?? false) }
         let databases: Set<String> = Set(image.definitions.map(\.database))
         let present: [Definition] = try Definition.all(on: cluster.connect(nil)) {
-            isReliable($0) && ($0.kind != .database || databases.contains($0.database) || !existing.contains("database " + $0.quotedName))
+            isReliable($0)
+                && ($0.kind != .database || databases.contains($0.database)
+                    || !existing.contains("database " + $0.quotedName))
         }
-        let catalogs: [Catalog] = [image.definitions.filter(isReliable), present].map { Catalog($0, isFromMySQL: !source.isMariaDB) }
+        let catalogs: [Catalog] = [image.definitions.filter(isReliable), present].map {
+            Catalog($0, isFromMySQL: !source.isMariaDB)
+        }
         let losses: [Loss] = try image.losses + SourceCheck.lostObjects(from: source, to: record.connection)
         definitionDifferences = catalogs[0].differences(from: catalogs[1]) + losses.map(\.difference)
     }
 
-    /// The follower copies accounts as the source has them now, so a change between the two readings causes another round.
+    /// The follower copies accounts as the source has them now, so a change between the two readings causes another
+    /// round.
     private func compareAccounts() throws(OperationFailure) {
         progress.describe("comparing the accounts")
         for _ in 0..<Self.roundsMax {
@@ -185,12 +221,15 @@ final class Comparison {
             let wanted: [Account] = try Account.converted(from: source)
             let names: Set<String> = Set(wanted.map(\.quotedName))
             let all: [Account] = try Account.all(on: record.connection)
-            let own: Set<String> = existing.union(try GatewayAccountList.copies(on: record.connection).map(ImportedObjects.key))
+            let own: Set<String> = existing.union(
+                try GatewayAccountList.copies(on: record.connection).map(ImportedObjects.key)
+            )
             let present: [Account] = all.filter {
                 names.contains($0.quotedName) || !own.contains(ImportedObjects.key(of: $0))
             }
             let found: [ImportDifference] = Catalog(wanted).differences(from: Catalog(present))
-            accountDifferences = found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)
+            accountDifferences =
+                found + (try wanted.flatMap(\.losses) + Account.unlistedGrants(on: source)).map(\.difference)
             guard let follower, found.contains(where: { !$0.isAmong(allowed) }) else { return }
             _ = try follower.catchUp(within: Self.catchUpLimit)
             guard follower.changes.hasAccounts else { return }

@@ -19,21 +19,36 @@ enum Counters {
     private static let rebuiltBytesMax: Int = 16 << 20
 
     /// The values that the source has cached are skipped, as at its restart.
-    static func copySequence(_ name: QualifiedName, from source: BlockingConnection, to target: BlockingConnection) throws(OperationFailure) {
+    static func copySequence(_ name: QualifiedName, from source: BlockingConnection, to target: BlockingConnection)
+        throws(OperationFailure)
+    {
         try store(source.textRows("SELECT * FROM \(name.quoted)").first ?? [], in: name, on: target)
     }
 
-    private static func store(_ row: [String], in sequence: QualifiedName, on target: BlockingConnection) throws(OperationFailure) {
-        try target.run("INSERT INTO \(sequence.quoted) VALUES (\(row.compactMap { Int128($0)?.description }.joined(separator: ", ")))")
+    private static func store(_ row: [String], in sequence: QualifiedName, on target: BlockingConnection)
+        throws(OperationFailure)
+    {
+        try target.run(
+            """
+            INSERT INTO \(sequence.quoted) VALUES \
+            (\(row.compactMap { Int128($0)?.description }.joined(separator: ", ")))
+            """
+        )
     }
 
     /// Gives the cluster the source's values, and returns those that still differ.
-    static func copy(from source: BlockingConnection, to target: BlockingConnection) throws(OperationFailure) -> [ImportDifference] {
+    static func copy(from source: BlockingConnection, to target: BlockingConnection) throws(OperationFailure)
+        -> [ImportDifference]
+    {
         let pending: Pending<[QualifiedName: Counter]> = Pending { () throws(OperationFailure) in try read(on: source) }
-        let found: Result<[QualifiedName: Counter], OperationFailure> = Result { () throws(OperationFailure) in try read(on: target) }
+        let found: Result<[QualifiedName: Counter], OperationFailure> = Result { () throws(OperationFailure) in
+            try read(on: target)
+        }
         let theirs: [QualifiedName: Counter] = try pending.value()
         var ours: [QualifiedName: Counter] = try found.get()
-        let differing: [QualifiedName: Counter] = theirs.filter { ours[$0.key] != nil && ours[$0.key]?.values != $0.value.values }
+        let differing: [QualifiedName: Counter] = theirs.filter {
+            ours[$0.key] != nil && ours[$0.key]?.values != $0.value.values
+        }
         guard !differing.isEmpty else { return [] }
         for (name, counter) in differing {
             if counter.isSequence {
@@ -42,7 +57,9 @@ enum Counters {
                 let algorithm: String = counter.tableBytes > rebuiltBytesMax ? ", ALGORITHM=NOCOPY" : ""
                 let limits: String = "SET STATEMENT lock_wait_timeout=1, system_versioning_alter_history=KEEP FOR"
                 // The server drops this option from a table unless the statement repeats it.
-                let kept: String = ours[name]?.options.split(separator: " ").first { $0.hasPrefix("page_checksum=") }.map { ", \($0)" } ?? ""
+                let kept: String =
+                    ours[name]?.options.split(separator: " ").first { $0.hasPrefix("page_checksum=") }.map { ", \($0)" }
+                    ?? ""
                 try? target.run("\(limits) ALTER TABLE \(name.quoted) AUTO_INCREMENT=\(next)\(kept)\(algorithm)")
             }
         }
@@ -51,7 +68,8 @@ enum Counters {
             let values: [String] = ours[name]?.values ?? [Catalog.absent]
             // InnoDB keeps a counter above the greatest value of its column, which another engine may not have done.
             let isAhead: Bool = !counter.isSequence && UInt64(values[0]) ?? 0 > UInt64(counter.values[0]) ?? .max
-            return values == counter.values || isAhead ? nil : ImportDifference("\(name):next-value", source: counter.values[0], cluster: values[0])
+            return values == counter.values || isAhead
+                ? nil : ImportDifference("\(name):next-value", source: counter.values[0], cluster: values[0])
         }
     }
 
@@ -60,14 +78,21 @@ enum Counters {
         let rows: [[String]] = try server.textRows(
             """
             SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, AUTO_INCREMENT, DATA_LENGTH + INDEX_LENGTH, CREATE_OPTIONS \
-            FROM information_schema.TABLES \
-            WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW' AND (AUTO_INCREMENT IS NOT NULL OR TABLE_TYPE = 'SEQUENCE')
-            """)
+            FROM information_schema.TABLES WHERE \(Table.isImported("TABLE_SCHEMA")) AND TABLE_TYPE <> 'VIEW' AND \
+            (AUTO_INCREMENT IS NOT NULL OR TABLE_TYPE = 'SEQUENCE')
+            """
+        )
         for row in rows {
             let name: QualifiedName = QualifiedName(database: row[0], table: row[1])
             let isSequence: Bool = row[2] == "SEQUENCE"
-            let values: [String] = isSequence ? try server.textRows("SELECT * FROM \(name.quoted)").first ?? [""] : [row[3]]
-            counters[name] = Counter(values: values, isSequence: isSequence, tableBytes: Int(row[4]) ?? 0, options: row[5])
+            let values: [String] =
+                isSequence ? try server.textRows("SELECT * FROM \(name.quoted)").first ?? [""] : [row[3]]
+            counters[name] = Counter(
+                values: values,
+                isSequence: isSequence,
+                tableBytes: Int(row[4]) ?? 0,
+                options: row[5]
+            )
         }
         return counters
     }

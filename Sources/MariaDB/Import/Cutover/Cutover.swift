@@ -24,12 +24,23 @@ struct Cutover {
     func run(_ options: CutoverOptions) throws(OperationFailure) {
         let source: BlockingConnection = try record.source(cluster).connect(timeoutSeconds: 10)
         guard try source.textRows("SHOW GLOBAL STATUS LIKE 'Slaves_running'").allSatisfy({ $0.last == "0" }) else {
-            throw OperationFailure("the source is a replica; stop the writers of its primary, let it catch up, and run STOP ALL SLAVES on it")
+            throw OperationFailure(
+                """
+                the source is a replica; stop the writers of its primary, let it catch up, and run STOP ALL SLAVES on \
+                it
+                """
+            )
         }
         if let follower, try !follower.catchUp(within: .seconds(5)) {
-            throw OperationFailure("the lag is too high (\((follower.lagMs ?? Self.lagMsMax) / 1000) s); wait until ddbnode import status shows none")
+            throw OperationFailure(
+                """
+                the lag is too high (\((follower.lagMs ?? Self.lagMsMax) / 1000) s); wait until ddbnode import status \
+                shows none
+                """
+            )
         }
-        let replication: ReverseReplication? = options.reverse ? try ReverseReplication(cluster, source, record, accepted: options.accepted) : nil
+        let replication: ReverseReplication? =
+            options.reverse ? try ReverseReplication(cluster, source, record, accepted: options.accepted) : nil
         let comparison: Comparison = try Comparison(cluster, record, progress, follower, accepted: options.accepted)
         if follower != nil {
             try comparison.run(isFinal: false)
@@ -45,10 +56,20 @@ struct Cutover {
         try replication?.createAccount()
         if source.isMariaDB { try handOverRoles(source) }
         var notes: [String] = [Self.persistenceNote(reverse: options.reverse)] + (replication?.notes ?? [])
-        if !runsEvents, try source.textValue("SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'") != "0" {
-            notes.append("The source's event scheduler was off. To run the events, send SET GLOBAL event_scheduler = ON to the cluster.")
+        if !runsEvents,
+            try source.textValue("SELECT COUNT(*) FROM information_schema.EVENTS WHERE STATUS = 'ENABLED'") != "0"
+        {
+            notes.append(
+                """
+                The source's event scheduler was off. To run the events, send SET GLOBAL event_scheduler = ON to the \
+                cluster.
+                """
+            )
         }
-        try record.commit([.phase: ImportPhase.cuttingOver.rawValue, .restore: ImportRecord.encode(restore), .scheduler: runsEvents ? "ON" : ""])
+        try record.commit([
+            .phase: ImportPhase.cuttingOver.rawValue, .restore: ImportRecord.encode(restore),
+            .scheduler: runsEvents ? "ON" : "",
+        ])
         try catchUp()
         let start = ContinuousClock.now
         let state: String
@@ -66,8 +87,9 @@ struct Cutover {
         try record.connection.run("START TRANSACTION")
         if runsEvents { try record.connection.run(StoredGlobals.replacingSQL(name: "event_scheduler", value: "ON")) }
         try record.commit([
-            .phase: ImportPhase.cutOver.rawValue, .reverse: options.reverse ? "true" : "", .sourceState: state, .error: "",
-            .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))", .notes: ImportRecord.encode(record.list(.notes) + notes.prefix(200)),
+            .phase: ImportPhase.cutOver.rawValue, .reverse: options.reverse ? "true" : "", .sourceState: state,
+            .error: "", .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))",
+            .notes: ImportRecord.encode(record.list(.notes) + notes.prefix(200)),
         ])
     }
 
@@ -77,7 +99,11 @@ struct Cutover {
         while try source.textValue("SELECT @@GLOBAL.read_only") == "0" {
             try progress.checkInterruption()
             guard .now < deadline else { throw OperationFailure("the source did not become read-only in 15 minutes") }
-            if let follower { try follower.follow(for: .milliseconds(50)) } else { SystemThread.pause(milliseconds: 50) }
+            if let follower {
+                try follower.follow(for: .milliseconds(50))
+            } else {
+                SystemThread.pause(milliseconds: 50)
+            }
         }
     }
 
@@ -88,7 +114,9 @@ struct Cutover {
         for sql in scheduler + ["SET GLOBAL \(source.isMariaDB ? "read_only" : "super_read_only")=ON"] {
             do throws(OperationFailure) { try source.run(sql) } catch {
                 let failure: OperationFailure = error.explaining("the source cannot be made read-only")
-                guard error.number == Self.accessDeniedNumber else { throw failure.adding("a long write or a lock may be in the way") }
+                guard error.number == Self.accessDeniedNumber else {
+                    throw failure.adding("a long write or a lock may be in the way")
+                }
                 if variables["read_only"] == "OFF" {
                     throw failure.adding("make it read-only yourself, when cutover --wait-for-read-only asks for that")
                 }
@@ -97,7 +125,11 @@ struct Cutover {
     }
 
     /// Applies and compares what the read-only source has. Returns its binlog state.
-    private func takeLastWrites(from source: BlockingConnection, _ comparison: Comparison, _ replication: ReverseReplication?)
+    private func takeLastWrites(
+        from source: BlockingConnection,
+        _ comparison: Comparison,
+        _ replication: ReverseReplication?
+    )
         throws(OperationFailure) -> String
     {
         let observedUntil: ContinuousClock.Instant = .now + Self.observation
@@ -109,14 +141,23 @@ struct Cutover {
         } else {
             try comparison.finish(withAllRows: comparison.rowDuration < Self.quickComparison)
         }
-        if comparison.unexpected.isEmpty { comparison.otherDifferences = try Counters.copy(from: source, to: record.connection) }
+        if comparison.unexpected.isEmpty {
+            comparison.otherDifferences = try Counters.copy(from: source, to: record.connection)
+        }
         if source.isMariaDB { try Self.copyEventStatuses(from: source, to: record.connection) }
-        SystemThread.pause(milliseconds: max(0, Int(ContinuousClock.now.duration(to: observedUntil) / .milliseconds(1))))
+        SystemThread.pause(
+            milliseconds: max(0, Int(ContinuousClock.now.duration(to: observedUntil) / .milliseconds(1)))
+        )
         // A managed service continues to write to its own tables.
         let last: String = try Self.binlogState(of: source)
         if last != state { try catchUp() }
         guard follower.map({ !$0.changes.hasAny }) ?? (last == state) else {
-            throw OperationFailure("a privileged client wrote to the source although it was read-only; ddbnode import check names the candidates")
+            throw OperationFailure(
+                """
+                a privileged client wrote to the source although it was read-only; ddbnode import check names the \
+                candidates
+                """
+            )
         }
         try comparison.requireEquality()
         try replication?.start()
@@ -150,15 +191,23 @@ struct Cutover {
     }
 
     private static func persistenceNote(reverse: Bool) -> String {
-        let options = ["read_only=ON", "event_scheduler=OFF"] + (reverse ? ReverseReplication.settings.map { "\($0)=\($1)" } : [])
+        let options =
+            ["read_only=ON", "event_scheduler=OFF"] + (reverse ? ReverseReplication.settings.map { "\($0)=\($1)" } : [])
         return "Before the source restarts, add these options to its my.cnf: \(options.joined(separator: ", "))."
     }
 
     /// The binlog does not say that a one-time event has run, and a replica disables every event that it receives.
-    static func copyEventStatuses(from origin: BlockingConnection, to server: BlockingConnection) throws(OperationFailure) {
-        let statements = EventStatuses.copyingSQL(from: try origin.textRows(EventStatuses.localSQL), to: try server.textRows(EventStatuses.localSQL))
+    static func copyEventStatuses(from origin: BlockingConnection, to server: BlockingConnection)
+        throws(OperationFailure)
+    {
+        let statements = EventStatuses.copyingSQL(
+            from: try origin.textRows(EventStatuses.localSQL),
+            to: try server.textRows(EventStatuses.localSQL)
+        )
         // Without this privilege, an event would be changed only in part.
-        if !statements.isEmpty { try server.run("SET STATEMENT sql_log_bin=0 FOR UPDATE mysql.event SET name = name WHERE FALSE") }
+        if !statements.isEmpty {
+            try server.run("SET STATEMENT sql_log_bin=0 FOR UPDATE mysql.event SET name = name WHERE FALSE")
+        }
         for sql in statements { try server.run(sql) }
     }
 
@@ -174,7 +223,9 @@ struct Cutover {
             let source = try record.source(cluster).connect()
             // A statement for which the account lacks the privilege has no change to undo.
             for sql in statements {
-                do throws(OperationFailure) { try source.run(sql) } catch { if error.number != accessDeniedNumber { throw error } }
+                do throws(OperationFailure) { try source.run(sql) } catch {
+                    if error.number != accessDeniedNumber { throw error }
+                }
             }
         }
         try record.connection.run(ReverseReplication.dropAccountSQL)

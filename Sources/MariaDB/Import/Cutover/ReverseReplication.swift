@@ -7,10 +7,11 @@ import SystemIO
 /// Makes the source a stock replica of the cluster, so that applications can go back to it.
 struct ReverseReplication {
     /// A replica skips transactions with its own server ID, and no node's ID ends in the byte 255. The source's earlier
-    /// GTIDs may be higher than the cluster's, it lacks the node's own tables, and it would refuse a function that does not call
-    /// itself deterministic.
+    /// GTIDs may be higher than the cluster's, it lacks the node's own tables, and it would refuse a function that does
+    /// not call itself deterministic.
     static let settings: KeyValuePairs<String, String> = [
-        "server_id": "2147483647", "gtid_strict_mode": "OFF", "replicate_wild_ignore_table": "ddbnode.%", "log_bin_trust_function_creators": "ON",
+        "server_id": "2147483647", "gtid_strict_mode": "OFF", "replicate_wild_ignore_table": "ddbnode.%",
+        "log_bin_trust_function_creators": "ON",
     ]
     static let dropAccountSQL: String = "DROP USER IF EXISTS \(user)"
     private static let user: String = TargetCluster.reverseUser
@@ -23,36 +24,52 @@ struct ReverseReplication {
     /// The warnings about the source's own replicas.
     let notes: [String]
 
-    init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord, accepted: [String]) throws(OperationFailure) {
+    init(_ cluster: TargetCluster, _ source: BlockingConnection, _ record: ImportRecord, accepted: [String])
+        throws(OperationFailure)
+    {
         guard source.isMariaDB else { throw OperationFailure("MySQL cannot follow the cluster; leave out --reverse") }
         guard try source.rows("SHOW ALL SLAVES STATUS").isEmpty else {
-            throw OperationFailure("the source is a replica of another server; run RESET SLAVE ALL on it, or leave out --reverse")
+            throw OperationFailure(
+                "the source is a replica of another server; run RESET SLAVE ALL on it, or leave out --reverse"
+            )
         }
         // A transaction that the source skips would be missing after a revert, without any error.
         let filters = try source.variables().filter { name, value in
-            name.contains(/^replicate_(wild_)?(do|ignore|rewrite)_|^slave_skip_errors$/) && !["", "OFF"].contains(value)
+            name.contains(/^replicate_(wild_)?(do|ignore|rewrite)_|^slave_skip_errors$/)
+                && !["", "OFF"].contains(value)
                 && value != Self.settings.first { $0.key == name }?.value
         }
         guard filters.isEmpty else {
             let names = filters.keys.sorted().joined(separator: ", ")
-            throw OperationFailure("the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
-        }
-        if record.connection.hasLateEndOfTime, !source.hasLateEndOfTime, let table = try Table.all(on: source).first(where: { !$0.period.isEmpty }) {
             throw OperationFailure(
-                "the source's older MariaDB cannot follow the cluster's changes to the system-versioned table \(table.quotedName); leave out --reverse"
+                "the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse"
+            )
+        }
+        if record.connection.hasLateEndOfTime, !source.hasLateEndOfTime,
+            let table = try Table.all(on: source).first(where: { !$0.period.isEmpty })
+        {
+            throw OperationFailure(
+                """
+                the source's older MariaDB cannot follow the cluster's changes to the system-versioned table \
+                \(table.quotedName); leave out --reverse
+                """
             )
         }
         let variables: [String: String] = try source.variables()
         let replicas: (effect: String, fix: String)? = Self.effectOnReplicas(of: source, variables)
         if let replicas, variables["log_slave_updates"] != "ON", !accepted.contains("replicas") {
-            throw OperationFailure("\(replicas.effect); add log_slave_updates to its my.cnf, leave out --reverse, or add --accept replicas")
+            throw OperationFailure(
+                "\(replicas.effect); add log_slave_updates to its my.cnf, leave out --reverse, or add --accept replicas"
+            )
         }
         notes = replicas.map { ["From now on, \($0.effect). \($0.fix)"] } ?? []
         guard let address = cluster.settings.mysqlAddress else {
             throw OperationFailure("the source needs a MySQL port to follow; set mysql.listen on the master")
         }
         // CHANGE MASTER accepts at most 32 characters.
-        guard let password = try? Digests.randomHex(12) else { throw OperationFailure("the system's random source is not readable") }
+        guard let password = try? Digests.randomHex(12) else {
+            throw OperationFailure("the system's random source is not readable")
+        }
         self.cluster = cluster
         self.source = source
         target = record.connection
@@ -61,7 +78,9 @@ struct ReverseReplication {
     }
 
     /// Returns nil if the source has no replica, or does not reveal that.
-    static func effectOnReplicas(of source: BlockingConnection, _ variables: [String: String]) -> (effect: String, fix: String)? {
+    static func effectOnReplicas(of source: BlockingConnection, _ variables: [String: String]) -> (
+        effect: String, fix: String
+    )? {
         guard let hosts = try? source.textRows("SHOW SLAVE HOSTS"), !hosts.isEmpty else { return nil }
         let replicas: String = "the source's replicas (\(hosts.map { "\($0[1]):\($0[2])" }.joined(separator: ", ")))"
         guard variables["log_slave_updates"] == "ON" else {
@@ -76,12 +95,21 @@ struct ReverseReplication {
         )
     }
 
-    /// Objects that clients have created on the cluster can have a definer that the source lacks, such as the account that
-    /// all clients share. These statements change nothing on the cluster, and create it as a locked account on the source.
-    static func shareDefiners(with source: BlockingConnection, from target: BlockingConnection) throws(OperationFailure) -> [String] {
-        let views: [String: String] = ["TRIGGERS": "TRIGGER_SCHEMA", "EVENTS": "EVENT_SCHEMA", "ROUTINES": "ROUTINE_SCHEMA", "VIEWS": "TABLE_SCHEMA"]
+    /// Objects that clients have created on the cluster can have a definer that the source lacks, such as the account
+    /// that all clients share. These statements change nothing on the cluster, and create it as a locked account on the
+    /// source.
+    static func shareDefiners(with source: BlockingConnection, from target: BlockingConnection) throws(OperationFailure)
+        -> [String]
+    {
+        let views: [String: String] = [
+            "TRIGGERS": "TRIGGER_SCHEMA", "EVENTS": "EVENT_SCHEMA", "ROUTINES": "ROUTINE_SCHEMA",
+            "VIEWS": "TABLE_SCHEMA",
+        ]
         let definers: [String] = try target.textColumn(
-            views.map { "SELECT DEFINER FROM information_schema.\($0) WHERE \(Table.isImported($1))" }.joined(separator: " UNION "))
+            views.map { "SELECT DEFINER FROM information_schema.\($0) WHERE \(Table.isImported($1))" }.joined(
+                separator: " UNION "
+            )
+        )
         let missing: Set<String> = Set(definers).subtracting(try Account.list(on: source).map(\.plainName))
         var notes: [String] = []
         for var account in try Account.list(on: target) where missing.contains(account.plainName) {
@@ -90,7 +118,11 @@ struct ReverseReplication {
             // A grant on a table that the source lacks would stop its replication.
             for grant in account.grants where grant.isBroad { try target.run(grant.grantSQL(to: account.quotedName)) }
             notes.append(
-                "The source got the locked account \(account.quotedName) with its privileges on databases, because it is the definer of new objects.")
+                """
+                The source got the locked account \(account.quotedName) with its privileges on databases, because it \
+                is the definer of new objects.
+                """
+            )
         }
         return notes
     }
@@ -100,13 +132,19 @@ struct ReverseReplication {
     }
 
     func undoSQL(_ variables: [String: String]) -> [String] {
-        ["STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL gtid_strict_mode=OFF", Self.assignment("gtid_slave_pos", variables["gtid_slave_pos"] ?? "")]
+        [
+            "STOP SLAVE", "RESET SLAVE ALL", "SET GLOBAL gtid_strict_mode=OFF",
+            Self.assignment("gtid_slave_pos", variables["gtid_slave_pos"] ?? ""),
+        ]
             + Self.settings.map { name, _ in Self.assignment(name, variables[name] ?? "") }
     }
 
     func createAccount() throws(OperationFailure) {
         guard cluster.settings.hasAccounts else { return }
-        try target.run("CREATE OR REPLACE USER \(Self.user) IDENTIFIED BY '\(password)'", "GRANT REPLICATION SLAVE ON *.* TO \(Self.user)")
+        try target.run(
+            "CREATE OR REPLACE USER \(Self.user) IDENTIFIED BY '\(password)'",
+            "GRANT REPLICATION SLAVE ON *.* TO \(Self.user)"
+        )
     }
 
     /// Both sides must have the same data.
@@ -115,13 +153,17 @@ struct ReverseReplication {
         try source.run(
             Self.assignment("gtid_slave_pos", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")),
             """
-            CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port), MASTER_USER='\(Self.user)', \
-            MASTER_PASSWORD='\(password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_SSL=\(cluster.settings.offersTLS ? 1 : 0), \
-            MASTER_SSL_VERIFY_SERVER_CERT=0
-            """, "START SLAVE")
+            CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port), \
+            MASTER_USER='\(Self.user)', MASTER_PASSWORD='\(password)', MASTER_USE_GTID=slave_pos, \
+            MASTER_CONNECT_RETRY=2, MASTER_SSL=\(cluster.settings.offersTLS ? 1 : 0), MASTER_SSL_VERIFY_SERVER_CERT=0
+            """,
+            "START SLAVE"
+        )
         let deadline = ContinuousClock.now + .seconds(3)
         while let problem = try Self.problem(of: source) {
-            guard ContinuousClock.now < deadline else { throw OperationFailure("the source cannot follow the cluster at \(address): \(problem)") }
+            guard ContinuousClock.now < deadline else {
+                throw OperationFailure("the source cannot follow the cluster at \(address): \(problem)")
+            }
             SystemThread.pause(milliseconds: 10)
         }
     }
@@ -129,22 +171,29 @@ struct ReverseReplication {
     /// Points a source that has lost its node at the current master.
     static func redirect(_ source: BlockingConnection, to cluster: TargetCluster) throws(OperationFailure) {
         // These are Master_Host, Master_Port and Slave_IO_Running.
-        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 10,
-            row[10] == "Connecting", [row[1], row[3]] != [address.host, "\(address.port)"]
+        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first,
+            row.count > 10, row[10] == "Connecting", [row[1], row[3]] != [address.host, "\(address.port)"]
         else { return }
         try source.run(
-            "STOP SLAVE", "CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port)", "START SLAVE")
+            "STOP SLAVE",
+            "CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port)",
+            "START SLAVE"
+        )
     }
 
     /// Returns nil while the source replicates.
     static func problem(of source: BlockingConnection) throws(OperationFailure) -> String? {
-        // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno, each error before its message.
-        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 37 else { return "its replication has been reset" }
+        // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno, each error before its
+        // message.
+        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 37 else {
+            return "its replication has been reset"
+        }
         guard row[10] != "Yes" || row[11] != "Yes" else { return nil }
         let error: Int = row[36] == "0" ? 34 : 36
         // The statement that may follow the message can contain a password.
         let message: Substring = row[error + 1].split(separator: ". Query: ").first?.prefix(300) ?? ""
-        return "its replication does not run" + (row[error] == "0" ? "; run START SLAVE there" : ": \(message) (error \(row[error]))")
+        return "its replication does not run"
+            + (row[error] == "0" ? "; run START SLAVE there" : ": \(message) (error \(row[error]))")
     }
 
     /// Waits until the cluster's running writes have ended and the source has applied them all. The cluster must refuse
@@ -153,18 +202,26 @@ struct ReverseReplication {
         let deadline = ContinuousClock.now + .seconds(30)
         while ContinuousClock.now < deadline {
             let position = try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos")
-            let hasApplied = try source.textValue("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
+            let hasApplied =
+                try source.textValue("SELECT MASTER_GTID_WAIT(\(Quoting.stringLiteral(position)), 1)") == "0"
             // InnoDB refreshes its list of transactions at most ten times a second.
             SystemThread.pause(milliseconds: 300)
             let running = try target.textValue(
                 """
-                SELECT COUNT(*) FROM information_schema.PROCESSLIST LEFT JOIN information_schema.INNODB_TRX ON trx_mysql_thread_id = ID \
-                WHERE COMMAND IN ('Query', 'Execute', 'Bulk_execute', 'Connect') AND USER NOT IN ('ddbnode_admin', 'system user') \
-                AND (trx_is_read_only IS NULL OR trx_is_read_only = 0)
-                """)
-            if hasApplied, running == "0", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos") == position { return }
+                SELECT COUNT(*) FROM information_schema.PROCESSLIST LEFT JOIN information_schema.INNODB_TRX ON \
+                trx_mysql_thread_id = ID WHERE COMMAND IN ('Query', 'Execute', 'Bulk_execute', 'Connect') AND USER NOT \
+                IN ('ddbnode_admin', 'system user') AND (trx_is_read_only IS NULL OR trx_is_read_only = 0)
+                """
+            )
+            if hasApplied, running == "0", try target.textValue("SELECT @@GLOBAL.gtid_binlog_pos") == position {
+                return
+            }
         }
         throw OperationFailure(
-            "the source did not catch up in 30 s: \(try problem(of: source) ?? "it lags, or a long statement runs on the cluster")")
+            """
+            the source did not catch up in 30 s: \
+            \(try problem(of: source) ?? "it lags, or a long statement runs on the cluster")
+            """
+        )
     }
 }

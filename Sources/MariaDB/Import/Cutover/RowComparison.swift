@@ -28,7 +28,8 @@ final class RowComparison: Sendable {
     /// - Parameters:
     ///   - target: a connection to a cluster that is at the snapshot's position.
     ///   - meanwhile: is called again and again until the comparison has ended.
-    func run(on target: BlockingConnection, _ progress: ImportProgress, meanwhile: () throws(OperationFailure) -> Void) throws(OperationFailure)
+    func run(on target: BlockingConnection, _ progress: ImportProgress, meanwhile: () throws(OperationFailure) -> Void)
+        throws(OperationFailure)
         -> Outcome
     {
         try target.run("SET SESSION sql_log_bin=0", "START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
@@ -44,13 +45,16 @@ final class RowComparison: Sendable {
         return try outcome.value()
     }
 
-    private func compare(on target: BlockingConnection, _ progress: ImportProgress) throws(OperationFailure) -> Outcome {
+    private func compare(on target: BlockingConnection, _ progress: ImportProgress) throws(OperationFailure) -> Outcome
+    {
         var outcome: Outcome = [:]
         for (index, table) in tables.enumerated() {
             try progress.checkInterruption()
             progress.describe("comparing \(table.quotedName) (\(index + 1) of \(tables.count))")
             let theirs: Checksums? =
-                if table.isTransactional { try Self.checksums(of: table, on: snapshot.connection(for: table)) } else { locked[table.qualifiedName] }
+                if table.isTransactional { try Self.checksums(of: table, on: snapshot.connection(for: table)) } else {
+                    locked[table.qualifiedName]
+                }
             try snapshot.releaseTables()
             let ours: Checksums? = try Self.checksums(of: table, on: target)
             try target.run("ROLLBACK TO SAVEPOINT start")
@@ -59,19 +63,32 @@ final class RowComparison: Sendable {
             let index: Int? = theirs.indices.first { theirs[$0] != ours[$0] }
             outcome[table.qualifiedName] =
                 index.map { index in
-                    let sides: [String] = [theirs[index], ours[index]].map { "\($0[0]) rows with the checksum \($0[1].isEmpty ? "0" : $0[1])" }
-                    return [ImportDifference("\(table.qualifiedName):\(index == 0 ? "rows" : "history")", source: sides[0], cluster: sides[1])]
+                    let sides: [String] = [theirs[index], ours[index]].map {
+                        "\($0[0]) rows with the checksum \($0[1].isEmpty ? "0" : $0[1])"
+                    }
+                    return [
+                        ImportDifference(
+                            "\(table.qualifiedName):\(index == 0 ? "rows" : "history")",
+                            source: sides[0],
+                            cluster: sides[1]
+                        )
+                    ]
                 } ?? []
         }
         return outcome
     }
 
     /// Returns nil if the server does not have the table in this form.
-    private static func checksums(of table: Table, on server: BlockingConnection) throws(OperationFailure) -> Checksums? {
+    private static func checksums(of table: Table, on server: BlockingConnection) throws(OperationFailure) -> Checksums?
+    {
         do throws(OperationFailure) {
-            return try server.textRows([table.checksumSQL(), table.historyChecksumSQL].compactMap(\.self).joined(separator: " UNION ALL "))
+            return try server.textRows(
+                [table.checksumSQL(), table.historyChecksumSQL].compactMap(\.self).joined(separator: " UNION ALL ")
+            )
         } catch {
-            guard error.isFromChangedTable else { throw error.explaining("the rows of \(table.quotedName) cannot be read") }
+            guard error.isFromChangedTable else {
+                throw error.explaining("the rows of \(table.quotedName) cannot be read")
+            }
             return nil
         }
     }

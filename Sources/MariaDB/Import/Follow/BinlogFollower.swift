@@ -51,7 +51,9 @@ final class BinlogFollower {
     /// Applies at least until the deadline or the position, and returns between transactions with everything committed.
     ///
     /// - Returns: whether the position has been reached.
-    @discardableResult func follow(for duration: Duration, until goal: SourcePosition? = nil) throws(OperationFailure) -> Bool {
+    @discardableResult func follow(for duration: Duration, until goal: SourcePosition? = nil) throws(OperationFailure)
+        -> Bool
+    {
         let deadline = ContinuousClock.now + duration
         var hasArrived: Bool { goal.map { binlog.translator.position >= $0 } ?? false }
         var isRepeating: Bool = false
@@ -79,7 +81,11 @@ final class BinlogFollower {
         try record.connection.run("ROLLBACK")
         if case .copy(let table) = remedy {
             try stale.add([table])
-            let note: String = "\(table.quoted) was copied again, because a virtual column has hidden a changed row. Give it a primary key."
+            let note: String =
+                """
+                \(table.quoted) was copied again, because a virtual column has hidden a changed row. Give it a primary \
+                key.
+                """
             try record.commit([.notes: record.notes(adding: [note])])
             objectsWereCopied(stale.tables)
         }
@@ -94,13 +100,19 @@ final class BinlogFollower {
         if case .separateTables = remedy { rows.separatesTables = true }
     }
 
-    private static func recordedEnd(in record: ImportRecord) throws(OperationFailure) -> (position: SourcePosition, fileCreated: UInt32?) {
-        guard let position = SourcePosition(record[.position]) else { throw OperationFailure("the import has no position; run ddbnode import abort") }
+    private static func recordedEnd(in record: ImportRecord) throws(OperationFailure) -> (
+        position: SourcePosition, fileCreated: UInt32?
+    ) {
+        guard let position = SourcePosition(record[.position]) else {
+            throw OperationFailure("the import has no position; run ddbnode import abort")
+        }
         return (position, UInt32(record[.fileCreated]))
     }
 
     /// Applies all that the source has now, unless that takes longer.
-    func catchUp(within duration: Duration) throws(OperationFailure) -> Bool { try follow(for: duration, until: SourcePosition(endOf: source)) }
+    func catchUp(within duration: Duration) throws(OperationFailure) -> Bool {
+        try follow(for: duration, until: SourcePosition(endOf: source))
+    }
 
     func objectsWereCopied(_ tables: Set<QualifiedName>) {
         changes.tables.formUnion(tables)
@@ -144,13 +156,19 @@ final class BinlogFollower {
             currentBytes = 0
             isTransactionOpen = false
         case .boundary:
-            if binlog.translator.timestamp > 0 { lagMs = max(0, time(nil) + clockOffset - Int(binlog.translator.timestamp) - 1) * 1000 }
+            if binlog.translator.timestamp > 0 {
+                lagMs = max(0, time(nil) + clockOffset - Int(binlog.translator.timestamp) - 1) * 1000
+            }
             batch += current
             batchBytes = batchBytes + currentBytes
             batchEnd = (binlog.translator.position, binlog.translator.fileCreated)
             current = []
             currentBytes = 0
-            if isTransactionOpen || batchBytes >= Self.batchBytesMax || lastCommit.duration(to: .now) >= Self.batchAgeMax { try commit() }
+            if isTransactionOpen || batchBytes >= Self.batchBytesMax
+                || lastCommit.duration(to: .now) >= Self.batchAgeMax
+            {
+                try commit()
+            }
         case .idle:
             try commit()
             lagMs = 0
@@ -165,7 +183,10 @@ final class BinlogFollower {
         // The creator of a routine gets privileges on it.
         areAccountsStale = areAccountsStale || hasRefusedGrants || parsed.tables.isEmpty
         try DefinitionApplier(cluster: cluster, record: record, stale: stale, source: source, format: format).apply(
-            statement, parsed, at: batchEnd.position)
+            statement,
+            parsed,
+            at: batchEnd.position
+        )
         rows.schemaChanged()
         lastCommit -= Self.batchAgeMax
     }
@@ -174,10 +195,15 @@ final class BinlogFollower {
     private func skip(_ statement: SourceStatement) throws(OperationFailure) {
         let tables: [QualifiedName] = try ParsedStatement(statement, on: source).tables
         guard tables.isEmpty || !stale.tables.isSuperset(of: tables) else { return }
-        let remedy: String = tables.first.map { "and " + RowApplier.recopyAdvice($0) } ?? "run ddbnode import abort, and start again"
+        let remedy: String =
+            tables.first.map { "and " + RowApplier.recopyAdvice($0) } ?? "run ddbnode import abort, and start again"
         throw OperationFailure(
-            "the source's binlog has a write\(tables.first.map { " to " + $0.quoted } ?? "") in statement format after \(batchEnd.position); "
-                + "set binlog_format=ROW in its my.cnf and in every session, reconnect the applications, \(remedy)")
+            """
+            the source's binlog has a write\(tables.first.map { " to " + $0.quoted } ?? "") in statement format after \
+            \(batchEnd.position); set binlog_format=ROW in its my.cnf and in every session, reconnect the \
+            applications, \(remedy)
+            """
+        )
     }
 
     private func commit() throws(OperationFailure) {

@@ -33,7 +33,9 @@ struct BinlogTranslator {
     }
 
     /// These events change nothing. The last three only prepare the statement that follows them.
-    private static let passedTypes: Set<EventType> = [.stop, .annotateRows, .binlogCheckpoint, .gtidList, .startEncryption, .intvar, .rand, .userVar]
+    private static let passedTypes: Set<EventType> = [
+        .stop, .annotateRows, .binlogCheckpoint, .gtidList, .startEncryption, .intvar, .rand, .userVar,
+    ]
     private static let plainTypes: [EventType: EventType] = [
         .queryCompressed: .query, .writeRowsCompressedV1: .writeRowsV1, .updateRowsCompressedV1: .updateRowsV1,
         .deleteRowsCompressedV1: .deleteRowsV1,
@@ -63,16 +65,24 @@ struct BinlogTranslator {
 
     private var isStandalone: Bool { groupFlags.map { $0 & GTIDEvent.standaloneFlag != 0 } ?? true }
 
-    private func hasValidChecksum(_ event: [UInt8]) -> Bool { event.withUnsafeBytes { verifyChecksum(event: $0, Digests.crc32) } }
+    private func hasValidChecksum(_ event: [UInt8]) -> Bool {
+        event.withUnsafeBytes { verifyChecksum(event: $0, Digests.crc32) }
+    }
     private var damaged: OperationFailure { .transient("the source's binlog has a damaged event after \(position)") }
 
     private func unsupported(_ what: String, _ advice: String) -> OperationFailure {
         OperationFailure(
-            "the source's binlog has \(what) after \(position), which cannot be imported; \(advice), run ddbnode import abort, and start again")
+            """
+            the source's binlog has \(what) after \(position), which cannot be imported; \(advice), run ddbnode import \
+            abort, and start again
+            """
+        )
     }
 
     mutating func translate(_ event: [UInt8]) throws(OperationFailure) -> [Step] {
-        guard let header = event.withUnsafeBytes({ EventHeader($0) }), header.eventBytes == event.count else { throw damaged }
+        guard let header = event.withUnsafeBytes({ EventHeader($0) }), header.eventBytes == event.count else {
+            throw damaged
+        }
         switch header.type {
         case .heartbeat: return isInTransaction ? [] : [.idle]
         case .rotate: return try rotate(event)
@@ -87,7 +97,8 @@ struct BinlogTranslator {
                 throw unsupported("an XA transaction", "stop the applications that use XA")
             }
             groupFlags = body[12]
-            isAlterPhase = (body.dropFirst(body[12] & Self.commitIDFlag == 0 ? 13 : 21).first ?? 0) & Self.alterPhaseFlags != 0
+            isAlterPhase =
+                (body.dropFirst(body[12] & Self.commitIDFlag == 0 ? 13 : 21).first ?? 0) & Self.alterPhaseFlags != 0
             timestamp = header.timestamp
             tableMaps = [:]
             return []
@@ -100,11 +111,15 @@ struct BinlogTranslator {
         case .xid: return boundary(header)
         case .query: return try statement(event, header)
         case .incident: throw unsupported("a gap", "see the source's error log")
-        case .beginLoadQuery: throw unsupported("LOAD DATA in statement format", "set binlog_format=ROW in every session")
+        case .beginLoadQuery:
+            throw unsupported("LOAD DATA in statement format", "set binlog_format=ROW in every session")
         case _ where Self.passedTypes.contains(header.type): return isInTransaction ? [] : boundary(header)
         default:
             guard let type = Self.plainTypes[header.type] else {
-                throw unsupported("an event of the unknown type \(header.type.rawValue)", "find its origin with mariadb-binlog")
+                throw unsupported(
+                    "an event of the unknown type \(header.type.rawValue)",
+                    "find its origin with mariadb-binlog"
+                )
             }
             return try translate(inflated(event, body, as: type))
         }
@@ -123,7 +138,10 @@ struct BinlogTranslator {
         guard let plain = Compression.inflatedEventPart(Array(body.dropFirst(start))) else { throw damaged }
         var result: [UInt8] = event.prefix(EventHeader.byteCount + start) + plain
         result[4] = type.rawValue
-        result.replaceSubrange(9..<13, with: withUnsafeBytes(of: UInt32(result.count + trailerBytes).littleEndian, Array.init))
+        result.replaceSubrange(
+            9..<13,
+            with: withUnsafeBytes(of: UInt32(result.count + trailerBytes).littleEndian, Array.init)
+        )
         return trailerBytes == 0 ? result : RowChange.appendingChecksum(to: result)
     }
 
@@ -149,7 +167,11 @@ struct BinlogTranslator {
     private mutating func describeFormat(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
         guard fileCreated ?? header.timestamp == header.timestamp else {
             throw OperationFailure(
-                "the source's binlog file \(position.file) has been replaced, as by RESET MASTER; run ddbnode import abort, and start again")
+                """
+                the source's binlog file \(position.file) has been replaced, as by RESET MASTER; run ddbnode import \
+                abort, and start again
+                """
+            )
         }
         fileCreated = header.timestamp
         trailerBytes = event[event.count - checksumBytes - 1] == 1 ? checksumBytes : 0
@@ -173,7 +195,16 @@ struct BinlogTranslator {
             return [.leftOut("Changes to the rows of \(map.database).\(map.table) were left out.")]
         }
         let table: QualifiedName = QualifiedName(database: map.database, table: map.table)
-        return [.rows(RowChange(table: table, map: map.event, event: Array(event.dropLast(trailerBytes)), hasChecksum: trailerBytes > 0))]
+        return [
+            .rows(
+                RowChange(
+                    table: table,
+                    map: map.event,
+                    event: Array(event.dropLast(trailerBytes)),
+                    hasChecksum: trailerBytes > 0
+                )
+            )
+        ]
     }
 
     private mutating func statement(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
@@ -186,7 +217,8 @@ struct BinlogTranslator {
         case .savepoint: return [.savepoint(statement.text)]
         case .write: steps = [.write(statement)]
         case .ignored: steps = []
-        case .leftOut: steps = [.leftOut("\(statement.summary) statements for the source's system tables were left out.")]
+        case .leftOut:
+            steps = [.leftOut("\(statement.summary) statements for the source's system tables were left out.")]
         case .account: steps = [.accountsChanged]
         case .definition: steps = [.definition(statement)]
         }

@@ -14,7 +14,10 @@ struct RowApplier {
 
     private static let causes: [(numbers: [UInt32], cause: String)] = [
         ([1032, 1062], "its rows differ from the source's, as after a write with sql_log_bin=0"),
-        ([1451, 1452], "a foreign key refuses the change, so a related table or the key itself differs from the source's"),
+        (
+            [1451, 1452],
+            "a foreign key refuses the change, so a related table or the key itself differs from the source's"
+        ),
         ([1054, 1146, 1535, 1677], "its definition differs from the source's, as after DDL with sql_log_bin=0"),
     ]
     private static let fullDiskErrors: [UInt32] = [3, 1021, 1026, 1114]
@@ -56,7 +59,9 @@ struct RowApplier {
             } else if case .savepoint(let sql) = step {
                 try flush()
                 // The source has quoted the name by its session's sql_mode.
-                let quoting: [String] = sql.contains("\"") ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
+                let quoting: [String] =
+                    sql.contains("\"")
+                    ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
                 for statement in quoting { try target.run(statement) }
             }
         }
@@ -65,13 +70,18 @@ struct RowApplier {
 
     private mutating func converted(_ original: RowChange) throws(OperationFailure) -> RowChange {
         guard movesEndOfTime else { return original }
-        let column: Int? = if let known = endColumns[original.table] { known } else { try endColumn(of: original.table) }
+        let column: Int? =
+            if let known = endColumns[original.table] { known } else { try endColumn(of: original.table) }
         endColumns[original.table] = .some(column)
         var change: RowChange = original
-        guard let column, !change.moveEndOfTime(inColumn: column, to2106: target.hasLateEndOfTime) else { return change }
+        guard let column, !change.moveEndOfTime(inColumn: column, to2106: target.hasLateEndOfTime) else {
+            return change
+        }
         throw OperationFailure(
-            "a row event of the system-versioned table \(change.table.quoted) cannot be converted; set binlog_row_image=FULL on the source, and "
-                + Self.recopyAdvice(change.table))
+            "a row event of the system-versioned table \(change.table.quoted) cannot be converted; set "
+                + "binlog_row_image=FULL on the source, and "
+                + Self.recopyAdvice(change.table)
+        )
     }
 
     /// Implicit period columns follow all others.
@@ -84,8 +94,8 @@ struct RowApplier {
         try target.tables(TableQuery(where: table.catalogCondition, [.columns])).first
     }
 
-    /// Without a key, the server compares all columns to find a row. It computes a virtual one with its own time zone and
-    /// settings, and so can miss a row that it has.
+    /// Without a key, the server compares all columns to find a row. It computes a virtual one with its own time zone
+    /// and settings, and so can miss a row that it has.
     private func searchesByVirtualColumn(_ table: QualifiedName) throws(OperationFailure) -> Bool {
         let columns: [TableDescription.Column] = try describe(table)?.columns ?? []
         return columns.contains(where: \.isVirtual) && !columns.contains(where: \.isInPrimaryKey)
@@ -93,7 +103,9 @@ struct RowApplier {
 
     static func recopyAdvice(_ table: QualifiedName) -> String { "run ddbnode import recopy --table \(table)" }
 
-    private mutating func send(_ events: [UInt8], of tables: Set<QualifiedName>, after position: String) throws(OperationFailure) {
+    private mutating func send(_ events: [UInt8], of tables: Set<QualifiedName>, after position: String)
+        throws(OperationFailure)
+    {
         let subject: String = "a change of \(tables.map(\.quoted).sorted().joined(separator: " or ")) after \(position)"
         let statement: [UInt8] = binlogStatement(events)
         guard statement.count < packetBytesMax else {
@@ -107,7 +119,9 @@ struct RowApplier {
                 throw failure
             }
             if error.number == 1032, try searchesByVirtualColumn(table) { remedy = .copy(table) }
-            if Self.fullDiskErrors.contains(error.number) { throw failure.adding("free some space on the master's disk") }
+            if Self.fullDiskErrors.contains(error.number) {
+                throw failure.adding("free some space on the master's disk")
+            }
             let cause: String? = Self.causes.first { $0.numbers.contains(error.number) }?.cause
             throw failure.adding((cause.map { $0 + "; " } ?? "") + Self.recopyAdvice(table))
         }
@@ -116,5 +130,7 @@ struct RowApplier {
 
 extension QualifiedName {
     /// Selects the table's rows in a view of information_schema.
-    var catalogCondition: String { "TABLE_SCHEMA = \(Quoting.stringLiteral(database)) AND TABLE_NAME = \(Quoting.stringLiteral(table))" }
+    var catalogCondition: String {
+        "TABLE_SCHEMA = \(Quoting.stringLiteral(database)) AND TABLE_NAME = \(Quoting.stringLiteral(table))"
+    }
 }

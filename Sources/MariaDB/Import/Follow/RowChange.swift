@@ -32,10 +32,15 @@ struct RowChange: Equatable {
         guard var columns = map.withUnsafeBytes({ TableMap($0) }) else { return false }
         map.withUnsafeBytes { columns.readColumns($0) }
         let padded: [UInt8] = event + [UInt8](repeating: 0, count: checksumBytes)
-        guard let offsets = padded.withUnsafeBytes({ columns.offsets(ofColumn: column, in: $0, type: EventType(rawValue: $0[4])) }) else {
+        guard
+            let offsets = padded.withUnsafeBytes({
+                columns.offsets(ofColumn: column, in: $0, type: EventType(rawValue: $0[4]))
+            })
+        else {
             return false
         }
-        for offset in offsets where event.dropFirst(offset + 1).starts(with: Self.endOfTime) && event[offset] & 0x7F == 0x7F {
+        for offset in offsets
+        where event.dropFirst(offset + 1).starts(with: Self.endOfTime) && event[offset] & 0x7F == 0x7F {
             event[offset] = isLate ? 0xFF : 0x7F
         }
         return true

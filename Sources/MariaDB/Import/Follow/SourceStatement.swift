@@ -22,8 +22,8 @@ struct SourceStatement: Equatable {
 
     let event: [UInt8]
     let query: QueryEvent
-    /// Whether its text does not tell its outcome. The server prints the definition of a CREATE TABLE … SELECT with losses,
-    /// and `binlog_alter_two_phase` logs an ALTER TABLE before it has succeeded.
+    /// Whether its text does not tell its outcome. The server prints the definition of a CREATE TABLE … SELECT with
+    /// losses, and `binlog_alter_two_phase` logs an ALTER TABLE before it has succeeded.
     var isIncomplete: Bool = false
     private let mode: LexicalMode
     private let statement: LoggedStatement
@@ -44,10 +44,14 @@ struct SourceStatement: Equatable {
 
     /// Whether the gate finds nothing in it that two servers could evaluate differently, such as a default of UUID().
     var isDeterministic: Bool {
-        guard let found = try? query.sql.withUnsafeBytes({ classify($0, mode: mode, prepared: PreparedStatements()) }).get().determinism else {
+        guard
+            let found = try? query.sql.withUnsafeBytes({ classify($0, mode: mode, prepared: PreparedStatements()) })
+                .get().determinism
+        else {
             return false
         }
-        return found.nondeterminismReasons.isEmpty && !found.tablePreconditions.contains { [.isEmpty, .hasStableRowOrder].contains($0.requirement) }
+        return found.nondeterminismReasons.isEmpty
+            && !found.tablePreconditions.contains { [.isEmpty, .hasStableRowOrder].contains($0.requirement) }
     }
 
     var treatment: Treatment {
@@ -81,11 +85,16 @@ struct ParsedStatement {
 
     /// - Parameter server: either side, because both have the same `lower_case_table_names`.
     init(_ statement: SourceStatement, on server: BlockingConnection) throws(OperationFailure) {
-        words = try LoggedStatement(statement.query) { sql, collation throws(OperationFailure) in try server.transcoded(sql, collationID: collation) }
+        words = try LoggedStatement(statement.query) { sql, collation throws(OperationFailure) in
+            try server.transcoded(sql, collationID: collation)
+        }
         let keepsCase: Bool = try server.textValue("SELECT @@lower_case_table_names") == "0"
         tables = (words.writtenTable.map { [$0] } ?? words.effect.objects).compactMap { object in
             object.table.map {
-                QualifiedName(database: keepsCase ? object.database : object.database.lowercased(), table: keepsCase ? $0 : $0.lowercased())
+                QualifiedName(
+                    database: keepsCase ? object.database : object.database.lowercased(),
+                    table: keepsCase ? $0 : $0.lowercased()
+                )
             }
         }
     }

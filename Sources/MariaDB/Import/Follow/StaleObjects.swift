@@ -18,7 +18,9 @@ final class StaleObjects {
         self.cluster = cluster
         self.record = record
         tables = Set(record.rows(.staleTables).map { QualifiedName(database: $0[0], table: $0[1]) })
-        for row in record.rows(.readPositions) { readPositions[QualifiedName(database: row[0], table: row[1])] = SourcePosition(row[2]) }
+        for row in record.rows(.readPositions) {
+            readPositions[QualifiedName(database: row[0], table: row[1])] = SourcePosition(row[2])
+        }
         try drop(tables)
     }
 
@@ -28,7 +30,8 @@ final class StaleObjects {
     func isAffected(by statement: ParsedStatement, at position: SourcePosition) -> Bool {
         let names: Set<String> = Set(tables.map { $0.table.lowercased() })
         // LIKE, REFERENCES and a default from a sequence name further tables.
-        return statement.words.mentions(where: names.contains) || statement.tables.contains { position < readPositions[$0] ?? position }
+        return statement.words.mentions(where: names.contains)
+            || statement.tables.contains { position < readPositions[$0] ?? position }
     }
 
     /// Without tables, only the programs become stale.
@@ -42,7 +45,11 @@ final class StaleObjects {
     /// Records the end of a copy in one transaction with other changes.
     ///
     /// - Parameter spoiled: the tables that DDL has kept from being copied.
-    func copyEnded(spoiled: Set<QualifiedName>, readPositions read: [QualifiedName: SourcePosition], with changes: [ImportRecord.Key: String])
+    func copyEnded(
+        spoiled: Set<QualifiedName>,
+        readPositions read: [QualifiedName: SourcePosition],
+        with changes: [ImportRecord.Key: String]
+    )
         throws(OperationFailure)
     {
         let remaining: Set<QualifiedName> = try withChildren(spoiled)
@@ -63,16 +70,23 @@ final class StaleObjects {
         readPositions = [:]
     }
 
-    private static func encode(_ names: Set<QualifiedName>) -> String { CommandMessage.encode(names.map { [$0.database, $0.table] }) }
+    private static func encode(_ names: Set<QualifiedName>) -> String {
+        CommandMessage.encode(names.map { [$0.database, $0.table] })
+    }
 
     /// A child's rows need their parents, and the binlog omits what a cascade does to them.
     func withChildren(_ names: Set<QualifiedName>) throws(OperationFailure) -> Set<QualifiedName> {
         guard !names.isEmpty else { return [] }
         let keys: [(parent: QualifiedName, child: QualifiedName)] = try record.connection.textRows(
-            "SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_SCHEMA, TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS"
+            """
+            SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_SCHEMA, TABLE_NAME FROM \
+            information_schema.REFERENTIAL_CONSTRAINTS
+            """
         ).map { (QualifiedName(database: $0[0], table: $0[1]), QualifiedName(database: $0[2], table: $0[3])) }
         var all: Set<QualifiedName> = names
-        while let key = keys.first(where: { all.contains($0.parent) && !all.contains($0.child) }) { all.insert(key.child) }
+        while let key = keys.first(where: { all.contains($0.parent) && !all.contains($0.child) }) {
+            all.insert(key.child)
+        }
         return all
     }
 

@@ -23,7 +23,10 @@ struct SourceBinlog {
         translator = BinlogTranslator(at: position, fileCreated: fileCreated)
         stream = try server.connect(timeoutSeconds: 15)
         try stream.run(
-            "SET @master_binlog_checksum=@@GLOBAL.binlog_checksum, @mariadb_slave_capability=4, @master_heartbeat_period=\(Self.heartbeatNanoseconds)"
+            """
+            SET @master_binlog_checksum=@@GLOBAL.binlog_checksum, @mariadb_slave_capability=4, \
+            @master_heartbeat_period=\(Self.heartbeatNanoseconds)
+            """
         )
         // The source disconnects a replica when another with the same ID connects.
         try stream.requestBinlog(file: position.file, offset: position.offset, serverID: .random(in: 1 << 31 ... .max))
@@ -35,13 +38,22 @@ struct SourceBinlog {
         do throws(OperationFailure) { event = try stream.nextEvent() } catch {
             guard error.number == Self.purgedErrorNumber else { throw error }
             throw OperationFailure(
-                "the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import abort, and start again")
+                """
+                the source's binlog is purged or unreadable at \(translator.position) (\(error)); run ddbnode import \
+                abort, and start again
+                """
+            )
         }
         return try translator.translate(event)
     }
 
     /// - Parameter source: a connection to the server, which reads statements in other character sets.
-    static func changes(on server: ImportSource, _ source: BlockingConnection, from start: SourcePosition, to end: SourcePosition)
+    static func changes(
+        on server: ImportSource,
+        _ source: BlockingConnection,
+        from start: SourcePosition,
+        to end: SourcePosition
+    )
         throws(OperationFailure) -> Changes
     {
         var changes: Changes = Changes()

@@ -21,7 +21,10 @@ struct SourceImage {
     ///   - isWanted: selects the definitions. Nil selects none.
     ///   - tables: lists the tables whose rows will be read.
     static func take(
-        of server: ImportSource, _ source: BlockingConnection, timeoutSeconds: UInt32, definitions isWanted: ((Definition) -> Bool)?,
+        of server: ImportSource,
+        _ source: BlockingConnection,
+        timeoutSeconds: UInt32,
+        definitions isWanted: ((Definition) -> Bool)?,
         tables: () throws(OperationFailure) -> [Table]
     ) throws(OperationFailure) -> SourceImage {
         for attempt in 1...attemptsMax {
@@ -35,7 +38,10 @@ struct SourceImage {
     }
 
     private init(
-        _ server: ImportSource, _ source: BlockingConnection, _ timeoutSeconds: UInt32, _ isWanted: ((Definition) -> Bool)?,
+        _ server: ImportSource,
+        _ source: BlockingConnection,
+        _ timeoutSeconds: UInt32,
+        _ isWanted: ((Definition) -> Bool)?,
         _ listTables: () throws(OperationFailure) -> [Table]
     ) throws(OperationFailure) {
         let start: SourcePosition? = source.isMariaDB ? try SourcePosition(endOf: source) : nil
@@ -54,7 +60,9 @@ struct SourceImage {
             names.isEmpty
             ? []
             : definitions.filter { table in
-                table.table?.items.contains { $0.has("foreign key") && $0.contains { $0.isName && names.contains($0.content) } } == true
+                table.table?.items.contains {
+                    $0.has("foreign key") && $0.contains { $0.isName && names.contains($0.content) }
+                } == true
             }
         changed = changes.tables.union(children.map(\.qualifiedName))
         hasOtherDDL = changes.hasOtherDDL && isWanted != nil

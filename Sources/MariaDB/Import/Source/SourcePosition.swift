@@ -18,7 +18,8 @@ struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
 
     /// Reads the current end of a MariaDB server's binlog.
     init(endOf source: BlockingConnection) throws(OperationFailure) {
-        guard let row = try source.textRows("SHOW MASTER STATUS").first, row.count >= 2, let offset = UInt32(row[1]) else {
+        guard let row = try source.textRows("SHOW MASTER STATUS").first, row.count >= 2, let offset = UInt32(row[1])
+        else {
             throw OperationFailure("the source writes no binlog; ddbnode import check shows how to turn it on")
         }
         self.init(file: row[0], offset: offset)
@@ -28,5 +29,7 @@ struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
 
     private var fileNumber: Int { file.split(separator: ".").last.flatMap { Int($0) } ?? 0 }
 
-    static func < (left: Self, right: Self) -> Bool { (left.fileNumber, left.offset) < (right.fileNumber, right.offset) }
+    static func < (left: Self, right: Self) -> Bool {
+        (left.fileNumber, left.offset) < (right.fileNumber, right.offset)
+    }
 }

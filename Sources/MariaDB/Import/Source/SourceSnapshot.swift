@@ -15,7 +15,8 @@ final class SourceSnapshot: Sendable {
         lockHolder = try server.connect(timeoutSeconds: timeoutSeconds)
         let locked = tables.filter { !$0.isTransactional }.map { $0.quotedName + " READ" }
         if !locked.isEmpty { try lockHolder.run("LOCK TABLES " + locked.joined(separator: ", ")) }
-        // A session that logs keeps its metadata locks at ROLLBACK TO SAVEPOINT. The account may lack the privilege to change that.
+        // A session that logs keeps its metadata locks at ROLLBACK TO SAVEPOINT. The account may lack the privilege to
+        // change that.
         try? transaction.run("SET SESSION sql_log_bin=0")
         try transaction.run("START TRANSACTION WITH CONSISTENT SNAPSHOT", "SAVEPOINT start")
         let status = try transaction.textDictionary("SHOW SESSION STATUS LIKE 'Binlog\\_snapshot\\_%'")

@@ -5,15 +5,22 @@ package import SchemaCatalog
 
 /// Replicates the master's rows of some accounts, after a statement has changed them without the log.
 ///
-/// It logs statements that would make any copy equal to those rows, and that change nothing on the master. If it stops after any of them, the
-/// master's accounts are whole, and the comparison of accounts reports the slaves that still differ.
+/// It logs statements that would make any copy equal to those rows, and that change nothing on the master. If it stops
+/// after any of them, the master's accounts are whole, and the comparison of accounts reports the slaves that still
+/// differ.
 package final class AccountReplication {
     private static let lockWaitSeconds: Int = 10
     private static let rowsPerStatement: Int = 500
     private static let notMasterError: DatabaseError = DatabaseError(
-        number: 1290, state: "HY000", message: Array("this database is no longer the master's".utf8))
+        number: 1290,
+        state: "HY000",
+        message: Array("this database is no longer the master's".utf8)
+    )
     private static let unexpectedRowsError: DatabaseError = DatabaseError(
-        number: 1105, state: "HY000", message: Array("a grant table has rows that the node cannot identify".utf8))
+        number: 1105,
+        state: "HY000",
+        message: Array("a grant table has rows that the node cannot identify".utf8)
+    )
 
     private let connection: ControlConnection
     private let tables: [GrantTable]
@@ -22,9 +29,15 @@ package final class AccountReplication {
     /// - Parameters:
     ///   - accounts: each as `user@host`, where a role has no host.
     ///   - target: the node's administrator.
-    package init(of accounts: [String], in tables: [GrantTable] = GrantTable.all, _ loop: EventLoop, _ target: DatabaseTarget?) {
+    package init(
+        of accounts: [String],
+        in tables: [GrantTable] = GrantTable.all,
+        _ loop: EventLoop,
+        _ target: DatabaseTarget?
+    ) {
         self.tables = tables
-        accountsSQL = "\(GrantTable.accountSQL) IN (\(accounts.map { Quoting.stringLiteral($0) }.joined(separator: ", ")))"
+        accountsSQL =
+            "\(GrantTable.accountSQL) IN (\(accounts.map { Quoting.stringLiteral($0) }.joined(separator: ", ")))"
         connection = ControlConnection(loop, reconnects: false)
         var target: DatabaseTarget? = target
         // Row format would log nothing, because no row changes here.
@@ -40,22 +53,26 @@ package final class AccountReplication {
         let list: String? = users?.map { "BINARY RTRIM(CONVERT(\($0) USING utf8mb4))" }.joined(separator: ", ")
         let selects: [String] = GrantTable.all.map { table in
             let columns: [String] = table.keyColumns.filter(["User", "Role", "Proxied_user"].contains)
-            let isNamed: String = list.map { list in columns.map { "BINARY \($0) IN (\(list))" }.joined(separator: " OR ") } ?? "TRUE"
-            let row: String = (table.keyColumns + table.valueColumns).map { "BINARY CONCAT(\($0))" }.joined(separator: ", ")
+            let isNamed: String =
+                list.map { list in columns.map { "BINARY \($0) IN (\(list))" }.joined(separator: " OR ") } ?? "TRUE"
+            let row: String = (table.keyColumns + table.valueColumns).map { "BINARY CONCAT(\($0))" }.joined(
+                separator: ", "
+            )
             return """
                 SELECT \(GrantTable.accountSQL) AS account, MD5(CONCAT_WS(0x00, \(row))) AS digest FROM \(table.name) \
                 WHERE \(table.clusterRowsSQL) AND (\(isNamed))
                 """
         }
         return """
-            SET STATEMENT lock_wait_timeout=1 FOR SELECT account, BIT_XOR(CAST(CONV(LEFT(digest, 16), 16, 10) AS UNSIGNED)) \
-            FROM (\(selects.joined(separator: " UNION ALL "))) AS grants GROUP BY account
+            SET STATEMENT lock_wait_timeout=1 FOR SELECT account, BIT_XOR(CAST(CONV(LEFT(digest, 16), 16, 10) AS \
+            UNSIGNED)) FROM (\(selects.joined(separator: " UNION ALL "))) AS grants GROUP BY account
             """
     }
 
     private func condition(in table: GrantTable) -> String { "\(table.clusterRowsSQL) AND \(accountsSQL)" }
 
-    /// The lock keeps every other account statement out until the rows are in the log, and keeps the database a master's.
+    /// The lock keeps every other account statement out until the rows are in the log, and keeps the database a
+    /// master's.
     package func run(done: @escaping (Result<Void, DatabaseError>) -> Void) {
         let finish: (Result<Void, DatabaseError>) -> Void = { [connection] result in
             connection.setTarget(nil)
@@ -63,7 +80,9 @@ package final class AccountReplication {
         }
         let lock: String = "LOCK TABLES " + tables.map { "\($0.name) WRITE" }.joined(separator: ", ")
         let reads: [String] = tables.map { table in
-            let fields: [String] = (table.keyColumns + table.valueColumns).map { "CONCAT('x''', HEX(CONCAT(\($0))), '''')" }
+            let fields: [String] = (table.keyColumns + table.valueColumns).map {
+                "CONCAT('x''', HEX(CONCAT(\($0))), '''')"
+            }
             return "SELECT \(fields.joined(separator: ", ")) FROM \(table.name) WHERE \(condition(in: table))"
         }
         connection.queryInOrder([lock, "SELECT @@GLOBAL.read_only + 0"] + reads) { [self] result in
@@ -81,7 +100,8 @@ package final class AccountReplication {
     private func log(rows: [[[String?]]], done: @escaping (Result<Void, DatabaseError>) -> Void) {
         let surplus: [String] = zip(tables, rows).map { surplusSQL(in: $0, besides: $1) }
         // MariaDB 11.8 does not log the single-table form of DELETE if the table is empty.
-        let writes: [String] = zip(tables, surplus).map { "DELETE \($0.name) \($1)" } + zip(tables, rows).flatMap(Self.upserts)
+        let writes: [String] =
+            zip(tables, surplus).map { "DELETE \($0.name) \($1)" } + zip(tables, rows).flatMap(Self.upserts)
         // The server itself shows that the deletions remove nothing here.
         connection.queryInOrder(surplus.map { "SELECT COUNT(*) \($0)" }) { [connection] result in
             do throws(DatabaseError) {
@@ -98,7 +118,11 @@ package final class AccountReplication {
         let all: String = "FROM \(table.name) WHERE \(condition(in: table))"
         guard !rows.isEmpty else { return all }
         let keys: [String] = rows.map { Self.tuple($0.prefix(table.keyColumns.count)) }
-        return "\(all) AND (\(table.keyColumns.map { "BINARY \($0)" }.joined(separator: ", "))) NOT IN (\(keys.joined(separator: ", ")))"
+        return
+            """
+            \(all) AND (\(table.keyColumns.map { "BINARY \($0)" }.joined(separator: ", "))) NOT IN \
+            (\(keys.joined(separator: ", ")))
+            """
     }
 
     private static func upserts(_ table: GrantTable, _ rows: [[String?]]) -> [String] {
@@ -110,5 +134,7 @@ package final class AccountReplication {
         }
     }
 
-    private static func tuple(_ literals: ArraySlice<String?>) -> String { "(\(literals.map { $0 ?? "NULL" }.joined(separator: ", ")))" }
+    private static func tuple(_ literals: ArraySlice<String?>) -> String {
+        "(\(literals.map { $0 ?? "NULL" }.joined(separator: ", ")))"
+    }
 }

@@ -11,30 +11,34 @@ import MariaDBConnector
     }
 
     private static let waitersSQL: String = """
-        SELECT ID, LEFT(INFO, 10000) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() \
-        AND (USER = 'system user' OR USER = SUBSTRING_INDEX(USER(), '@', 1) AND INFO LIKE '%=\(TemporaryIndexAdmin.urgentWaitSeconds),%\(TemporaryIndex.name)%') \
-        AND (STATE LIKE 'Waiting for %metadata lock' OR STATE = 'Waiting for table level lock' \
-        OR ID IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'))
+        SELECT ID, LEFT(INFO, 10000) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND (USER = \
+        'system user' OR USER = SUBSTRING_INDEX(USER(), '@', 1) AND INFO LIKE \
+        '%=\(TemporaryIndexAdmin.urgentWaitSeconds),%\(TemporaryIndex.name)%') AND (STATE LIKE 'Waiting for %metadata \
+        lock' OR STATE = 'Waiting for table level lock' OR ID IN (SELECT trx_mysql_thread_id FROM \
+        information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'))
         """
     private static let clientsSQL: String = """
         SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND USER <> 'system user' \
         AND COMMAND NOT IN ('Binlog Dump', 'Daemon') AND IFNULL(STATE, '') NOT LIKE 'Waiting for %metadata lock'
         """
     private static let locksSQL: String = """
-        SELECT THREAD_ID, TABLE_SCHEMA, TABLE_NAME, THREAD_ID IN (\(clientsSQL)) FROM information_schema.METADATA_LOCK_INFO \
-        WHERE TABLE_SCHEMA <> '' AND TABLE_NAME <> ''
+        SELECT THREAD_ID, TABLE_SCHEMA, TABLE_NAME, THREAD_ID IN (\(clientsSQL)) FROM \
+        information_schema.METADATA_LOCK_INFO WHERE TABLE_SCHEMA <> '' AND TABLE_NAME <> ''
         """
 
     let connection: ControlConnection
     let isPrivate: Bool
 
     package func findWaiters(_ done: @escaping @LoopActor ([Waiter]) -> Void) {
-        connection.query(Self.waitersSQL) { done(((try? $0.get())?.rows ?? []).map { Waiter(connectionID: $0[0] ?? "", statement: $0[1] ?? "") }) }
+        connection.query(Self.waitersSQL) {
+            done(((try? $0.get())?.rows ?? []).map { Waiter(connectionID: $0[0] ?? "", statement: $0[1] ?? "") })
+        }
     }
 
     /// Ends the connections that block the waiters, and calls `done` with their IDs.
     ///
-    /// Only the plugin `metadata_lock_info` shows who holds a lock. Without it, every reader that began before the wait is ended.
+    /// Only the plugin `metadata_lock_info` shows who holds a lock. Without it, every reader that began before the wait
+    /// is ended.
     package func endBlockers(of waiters: [Waiter], waitedMs: Int, done: @escaping @LoopActor ([String]) -> Void) {
         func end(_ ids: [String]) {
             for id in ids { connection.query("KILL CONNECTION \(id)") { _ in } }
@@ -44,11 +48,16 @@ import MariaDBConnector
             let holders = Self.blockers(of: waiters, locks: locks)
             guard holders.isEmpty else { return end(holders) }
             let older = """
-                SET STATEMENT time_zone='SYSTEM' FOR \(Self.clientsSQL) AND (COMMAND <> 'Sleep' AND TIME_MS >= \(max(waitedMs, 100)) OR ID IN (\
-                SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_started <= NOW() - INTERVAL \(waitedMs / 1000) SECOND))
+                SET STATEMENT time_zone='SYSTEM' FOR \(Self.clientsSQL) AND (COMMAND <> 'Sleep' AND TIME_MS >= \
+                \(max(waitedMs, 100)) OR ID IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE \
+                trx_started <= NOW() - INTERVAL \(waitedMs / 1000) SECOND))
                 """
             connection.query(older) { result in
-                end(((try? result.get())?.rows ?? []).compactMap { $0[0] }.filter { id in !waiters.contains { $0.connectionID == id } })
+                end(
+                    ((try? result.get())?.rows ?? []).compactMap { $0[0] }.filter { id in
+                        !waiters.contains { $0.connectionID == id }
+                    }
+                )
             }
         }
     }
@@ -57,7 +66,11 @@ import MariaDBConnector
     package nonisolated static func blockers(of waiters: [Waiter], locks: [[String?]]) -> [String] {
         let waiting = Set(waiters.map(\.connectionID))
         let locked = Set(locks.filter { waiting.contains($0[0] ?? "") }.map { [$0[1], $0[2]] })
-        let words = Set(waiters.flatMap { $0.statement.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" && $0 != "$" } })
+        let words = Set(
+            waiters.flatMap {
+                $0.statement.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" && $0 != "$" }
+            }
+        )
         let clients = locks.filter { $0[3] == "1" && !waiting.contains($0[0] ?? "") }
         // DROP and RENAME have no lock on the table while they wait.
         let certain = clients.filter { locked.contains([$0[1], $0[2]]) }

@@ -1,7 +1,8 @@
 import Digests
 package import MariaDBConnector
 
-/// The procedure by which a node sets a connection's `CONNECTION_ID()`, for which a client's account lacks the privilege.
+/// The procedure by which a node sets a connection's `CONNECTION_ID()`, for which a client's account lacks the
+/// privilege.
 ///
 /// Every account may call it, so each call needs a token. A token is valid only for one change from one ID to another.
 package struct ConnectionIDProcedure: Sendable {
@@ -12,7 +13,9 @@ package struct ConnectionIDProcedure: Sendable {
     private let secret: String
 
     /// The secret follows from the password of the node's administrator, which it does not reveal.
-    package init(administrator: DatabaseAccount) { secret = Digests.hex(Digests.sha1(Array((administrator.password + Self.name).utf8))) }
+    package init(administrator: DatabaseAccount) {
+        secret = Digests.hex(Digests.sha1(Array((administrator.password + Self.name).utf8)))
+    }
 
     var definitionSQL: [String] {
         let create: String = "SET STATEMENT sql_mode='' FOR CREATE OR REPLACE PROCEDURE"
@@ -20,10 +23,14 @@ package struct ConnectionIDProcedure: Sendable {
         return [
             "CREATE DATABASE IF NOT EXISTS sys",
             """
-            \(create) \(Self.checkName)\(parameters) IF NOT (token <=> UNHEX(SHA1(CONCAT(CONNECTION_ID(), ',', id, ',\(secret)')))) OR id IS NULL \
-            THEN SIGNAL SQLSTATE '42000' SET MYSQL_ERRNO = 1227, MESSAGE_TEXT = 'only the node may call this procedure'; END IF
+            \(create) \(Self.checkName)\(parameters) IF NOT (token <=> UNHEX(SHA1(CONCAT(CONNECTION_ID(), ',', id, \
+            ',\(secret)')))) OR id IS NULL THEN SIGNAL SQLSTATE '42000' SET MYSQL_ERRNO = 1227, MESSAGE_TEXT = 'only \
+            the node may call this procedure'; END IF
             """,
-            "\(create) \(Self.name)\(parameters) BEGIN CALL \(Self.checkName)(id, token); SET SESSION pseudo_thread_id = id; END",
+            """
+            \(create) \(Self.name)\(parameters) BEGIN CALL \(Self.checkName)(id, token); SET SESSION pseudo_thread_id \
+            = id; END
+            """,
             "GRANT EXECUTE ON PROCEDURE \(Self.name) TO PUBLIC",
         ]
     }

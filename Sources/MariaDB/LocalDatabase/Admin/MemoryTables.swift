@@ -6,9 +6,12 @@ import SchemaCatalog
 
 /// Keeps `ENGINE=MEMORY` tables consistent, although a restart empties them on one node only.
 ///
-/// - A starting slave opens each table with logging off, because the server would log a TRUNCATE under a GTID of its own.
-/// - A master that begins to serve sends each table's rows through the log (`MemoryTableCopy`), so that all nodes have them.
-/// - The master sends them again when a slave's database has restarted. Until then, that slave skips missing rows (`MemoryTableErrorSkipper`).
+/// - A starting slave opens each table with logging off, because the server would log a TRUNCATE under a GTID of its
+///   own.
+/// - A master that begins to serve sends each table's rows through the log (`MemoryTableCopy`), so that all nodes have
+///   them.
+/// - The master sends them again when a slave's database has restarted. Until then, that slave skips missing rows
+///   (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
     /// Receives the reason why the slaves have not got a table's rows, or nil.
     private typealias Completion = @LoopActor (String?) -> Void
@@ -17,7 +20,9 @@ import SchemaCatalog
     /// A short delay lets one round serve several nodes that restart at the same time.
     private static let startDelayMs = 200
     /// A table with one of these traits cannot be copied.
-    private static let obstacles: [(trait: SchemaTraits, problem: String)] = [(.hasTrigger, "it has a trigger"), (.versioned, "it has a history")]
+    private static let obstacles: [(trait: SchemaTraits, problem: String)] = [
+        (.hasTrigger, "it has a trigger"), (.versioned, "it has a history"),
+    ]
 
     private let loop: EventLoop
     private let log: NodeLog
@@ -38,7 +43,10 @@ import SchemaCatalog
     package private(set) var healthProblem: String?
 
     package init(
-        _ loop: EventLoop, _ schema: SchemaReader, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool,
+        _ loop: EventLoop,
+        _ schema: SchemaReader,
+        log: NodeLog,
+        isServingMaster: @escaping @LoopActor () -> Bool,
         isChangingMaster: @escaping @LoopActor () -> Bool
     ) {
         self.loop = loop
@@ -51,12 +59,16 @@ import SchemaCatalog
         self.isChangingMaster = isChangingMaster
     }
 
-    /// Returns SQL that opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
+    /// Returns SQL that opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first
+    /// opens one.
     ///
-    /// - Parameter isSlave: a table gets its size limit from the session that opens it, and a slave's must hold whatever the master's does.
+    /// - Parameter isSlave: a table gets its size limit from the session that opens it, and a slave's must hold
+    ///   whatever the master's does.
     static func openingSQL(_ schema: SharedSchema, isSlave: Bool = true) -> String {
         let limit: String = isSlave ? "SET STATEMENT max_heap_table_size=\(MemoryTableCopy.tableBytesMax) FOR " : ""
-        let reads: [String] = schema.objects(with: .memory).map { "\(limit)DO (SELECT COUNT(*) FROM \($0.name.quoted) USE INDEX () WHERE 0); " }
+        let reads: [String] = schema.objects(with: .memory).map {
+            "\(limit)DO (SELECT COUNT(*) FROM \($0.name.quoted) USE INDEX () WHERE 0); "
+        }
         return "BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \(reads.joined())END"
     }
 
@@ -76,7 +88,8 @@ import SchemaCatalog
         scheduleRound(after: Self.startDelayMs)
     }
 
-    /// Call this while a switchover drains, which waits for a round that has begun. Its target may be a slave that lacks the rows.
+    /// Call this while a switchover drains, which waits for a round that has begun. Its target may be a slave that
+    /// lacks the rows.
     package func beginDueRound() {
         if needsAllTables, hasSlaveRestarted, !isRewriting, schema.hasListedTables, isServingMaster() { runRound() }
     }
@@ -99,10 +112,15 @@ import SchemaCatalog
                 isRewriting = false
                 return scheduleRound(after: Self.retryDelayMs)
             }
-            let tables: [SchemaObject] = schema.shared.objects(with: .memory).filter { needsAllTables || failures[$0.name] != nil }
+            let tables: [SchemaObject] = schema.shared.objects(with: .memory).filter {
+                needsAllTables || failures[$0.name] != nil
+            }
             needsAllTables = false
-            // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not copied.
-            connection.query(Self.openingSQL(schema.shared, isSlave: false)) { [weak self] _ in self?.send(tables[...], failed: [:]) }
+            // After a restart of this database, opening the tables truncates them on all nodes, including the tables
+            // that are not copied.
+            connection.query(Self.openingSQL(schema.shared, isSlave: false)) { [weak self] _ in
+                self?.send(tables[...], failed: [:])
+            }
         }
     }
 
@@ -118,7 +136,8 @@ import SchemaCatalog
             // An earlier master has stopped in the middle of a copy.
             connection.query(MemoryTableCopy.dropSQL) { _ in next(nil) }
         } else if let obstacle = Self.obstacles.first(where: { table.traits.contains($0.trait) }) {
-            connection.query(copy.firstRowSQL(withHistory: table.traits.contains(.versioned))) { [hasSlaveRestarted] result in
+            connection.query(copy.firstRowSQL(withHistory: table.traits.contains(.versioned))) {
+                [hasSlaveRestarted] result in
                 let isEmpty: Bool = (try? result.get())?.rows.isEmpty == true
                 next(hasSlaveRestarted && !isEmpty ? obstacle.problem : nil)
             }
@@ -157,16 +176,25 @@ import SchemaCatalog
     private func finishRound(_ failed: [ObjectName: String]) {
         isRewriting = false
         // A single lock timeout is no problem of health.
-        let lasting: [ObjectName: String] = failed.filter { failures[$0.key] != nil || Self.obstacles.map(\.problem).contains($0.value) }
+        let lasting: [ObjectName: String] = failed.filter {
+            failures[$0.key] != nil || Self.obstacles.map(\.problem).contains($0.value)
+        }
         for (table, problem) in failed where failures[table] != problem && isServingMaster() {
             log.warning(
-                "the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["table": table.quoted, "why": problem])
+                "the rows of a MEMORY table can't be written to the log for the other nodes; trying again",
+                ["table": table.quoted, "why": problem]
+            )
         }
         failures = failed
         healthProblem = lasting.min { $0.key.quoted < $1.key.quoted }.map { table, problem in
             let others: String = lasting.count > 1 ? " and of \(lasting.count - 1) more" : ""
-            return "A slave may lack the rows of the MEMORY table \(table.quoted)\(others), because this master cannot send them (\(problem)). "
-                + "It tries again every 5 s. If the cause stays, empty the table or give it another engine; a change of master can lose those rows."
+            return
+                "A slave may lack the rows of the MEMORY table \(table.quoted)\(others), because this master "
+                + "cannot send them (\(problem)). "
+                    + """
+                    It tries again every 5 s. If the cause stays, empty the table or give it another engine; a change \
+                    of master can lose those rows.
+                    """
         }
         if !failed.isEmpty, !needsAllTables { scheduleRound(after: Self.retryDelayMs) }
     }

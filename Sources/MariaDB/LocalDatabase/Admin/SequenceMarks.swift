@@ -30,7 +30,9 @@ package struct SequenceState: Sendable {
 
     /// Returns this state's mark, or the other one if the sequence reaches that later.
     package func mark(notBefore other: SequenceMark?) -> SequenceMark {
-        guard let other, (other.round, other.value * direction) > (mark.round, mark.value * direction) else { return mark }
+        guard let other, (other.round, other.value * direction) > (mark.round, mark.value * direction) else {
+            return mark
+        }
         return other
     }
 }
@@ -38,8 +40,8 @@ package struct SequenceState: Sendable {
 /// The SQL for `ddbnode.sequences`, the replicated table that has the mark of each sequence in use.
 package enum SequenceMarks {
     package static let createSQL: String = """
-        CREATE TABLE IF NOT EXISTS ddbnode.sequences (db VARBINARY(256) NOT NULL, name VARBINARY(256) NOT NULL, next_value DECIMAL(20) NOT NULL, \
-        round BIGINT UNSIGNED NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB
+        CREATE TABLE IF NOT EXISTS ddbnode.sequences (db VARBINARY(256) NOT NULL, name VARBINARY(256) NOT NULL, \
+        next_value DECIMAL(20) NOT NULL, round BIGINT UNSIGNED NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB
         """
     package static let selectSQL: String = "SELECT db, name, next_value, round FROM ddbnode.sequences"
 
@@ -50,21 +52,31 @@ package enum SequenceMarks {
         return marks
     }
 
-    /// The query fails instead of waiting for a lock. Its result does not depend on `character_set_results` or `sql_select_limit`.
+    /// The query fails instead of waiting for a lock. Its result does not depend on `character_set_results` or
+    /// `sql_select_limit`.
     package static func stateSQL(_ sequence: ObjectName) -> String {
         let columns: [String] = ["increment", "next_not_cached_value", "cycle_count"].map { "CAST(`\($0)` AS BINARY)" }
-        return "SET STATEMENT lock_wait_timeout=0 FOR SELECT \(columns.joined(separator: ", ")) FROM \(sequence.quoted) LIMIT 1"
+        return
+            """
+            SET STATEMENT lock_wait_timeout=0 FOR SELECT \(columns.joined(separator: ", ")) FROM \(sequence.quoted) \
+            LIMIT 1
+            """
     }
 
     /// Returns the statements that turn the table's rows from `old` into `new`.
     package static func storeSQL(_ new: [ObjectName: SequenceMark], over old: [ObjectName: SequenceMark]) -> [String] {
-        let changed: [String] = new.filter { old[$0.key] != $0.value }.map { "(\(literals($0.key)), \($0.value.value), \($0.value.round))" }
+        let changed: [String] = new.filter { old[$0.key] != $0.value }.map {
+            "(\(literals($0.key)), \($0.value.value), \($0.value.round))"
+        }
         let gone: [String] = old.keys.filter { new[$0] == nil }.map { "(\(literals($0)))" }
         return (changed.isEmpty ? [] : ["REPLACE INTO ddbnode.sequences VALUES \(changed.joined(separator: ", "))"])
-            + (gone.isEmpty ? [] : ["DELETE FROM ddbnode.sequences WHERE (db, name) IN (\(gone.joined(separator: ", ")))"])
+            + (gone.isEmpty
+                ? [] : ["DELETE FROM ddbnode.sequences WHERE (db, name) IN (\(gone.joined(separator: ", ")))"])
     }
 
-    private static func literals(_ name: ObjectName) -> String { "\(Quoting.stringLiteral(name.database)), \(Quoting.stringLiteral(name.name))" }
+    private static func literals(_ name: ObjectName) -> String {
+        "\(Quoting.stringLiteral(name.database)), \(Quoting.stringLiteral(name.name))"
+    }
 
     /// The server ignores a mark that the sequence has passed. `DO` would hide an error.
     package static func advanceSQL(_ sequence: ObjectName, to mark: SequenceMark) -> String {

@@ -4,11 +4,13 @@ import MariaDBConnector
 package import NodeLogging
 import SchemaCatalog
 
-/// Advances sequences past the values that an earlier master may have given out, before a database takes clients' writes.
+/// Advances sequences past the values that an earlier master may have given out, before a database takes clients'
+/// writes.
 ///
-/// Each sequence moves to its `SequenceMark`. Events and the database's socket leave no marks, and MariaDB does not log the values that a
-/// default draws in a statement that involves a trigger, a stored function or a foreign key's parent. Such a sequence therefore also moves
-/// past the values in its column. The repair is not logged, because each later master repeats it.
+/// Each sequence moves to its `SequenceMark`. Events and the database's socket leave no marks, and MariaDB does not log
+/// the values that a default draws in a statement that involves a trigger, a stored function or a foreign key's parent.
+/// Such a sequence therefore also moves past the values in its column. The repair is not logged, because each later
+/// master repeats it.
 @LoopActor package struct SequenceRepair {
     private typealias Rows = [[String?]]
 
@@ -18,16 +20,23 @@ import SchemaCatalog
         let column: TableDescription.Column
 
         /// The quoted name, if the default is nothing but the sequence's value.
-        var sequence: Substring? { column.defaultExpression.wholeMatch(of: /nextval\((`(?:[^`]|``)+`\.`(?:[^`]|``)+`)\)/)?.1 }
+        var sequence: Substring? {
+            column.defaultExpression.wholeMatch(of: /nextval\((`(?:[^`]|``)+`\.`(?:[^`]|``)+`)\)/)?.1
+        }
 
-        /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every insert fail.
+        /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every
+        /// insert fail.
         var magnitudeMax: UInt64 {
             let bits: Int? = ["tinyint": 8, "smallint": 16, "mediumint": 24, "int": 32][column.type]
-            return UInt64(0.99 * Double(UInt64(1) << (bits.map { column.fullType.contains("unsigned") ? $0 : $0 - 1 } ?? 63)))
+            return UInt64(
+                0.99 * Double(UInt64(1) << (bits.map { column.fullType.contains("unsigned") ? $0 : $0 - 1 } ?? 63))
+            )
         }
     }
 
-    private static let numericTypes: Set<String> = ["tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit"]
+    private static let numericTypes: Set<String> = [
+        "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit",
+    ]
 
     private let database: LocalDatabase
     private let log: NodeLog
@@ -37,7 +46,8 @@ import SchemaCatalog
         self.log = log
     }
 
-    /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated value.
+    /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated
+    /// value.
     package func run(_ done: @escaping @LoopActor () -> Void) {
         database.sequenceProblem = nil
         database.schema.afterReading {
@@ -50,7 +60,11 @@ import SchemaCatalog
         }
     }
 
-    static func findUnloggedDefaults(_ schema: SharedSchema, on connection: ControlConnection, done: @escaping ([UnloggedDefault]) -> Void) {
+    static func findUnloggedDefaults(
+        _ schema: SharedSchema,
+        on connection: ControlConnection,
+        done: @escaping ([UnloggedDefault]) -> Void
+    ) {
         let all: [UnloggedDefault] = schema.objects(with: .drawsByDefault).flatMap { table in
             table.drawingColumns.map { UnloggedDefault(table: table.name, column: $0) }
         }
@@ -61,9 +75,14 @@ import SchemaCatalog
         }
     }
 
-    private func advance(_ marks: ArraySlice<(key: ObjectName, value: SequenceMark)>, _ done: @escaping @LoopActor () -> Void) {
+    private func advance(
+        _ marks: ArraySlice<(key: ObjectName, value: SequenceMark)>,
+        _ done: @escaping @LoopActor () -> Void
+    ) {
         if let (sequence, mark) = marks.first {
-            return query(SequenceMarks.advanceSQL(sequence, to: mark), mayBeMissing: true) { _ in advance(marks.dropFirst(), done) }
+            return query(SequenceMarks.advanceSQL(sequence, to: mark), mayBeMissing: true) { _ in
+                advance(marks.dropFirst(), done)
+            }
         }
         Self.findUnloggedDefaults(database.schema.shared, on: database.control) { repair($0[...], done) }
     }
@@ -77,25 +96,41 @@ import SchemaCatalog
         // A sequence that cycles repeats its values by design.
         let stateSQL = """
             SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value), \
-            CAST(GREATEST(cache_size, 1) - 1 AS DECIMAL(20)) * IF(increment = 0, @@auto_increment_increment, increment) \
-            FROM \(sequence) WHERE NOT cycle_option
+            CAST(GREATEST(cache_size, 1) - 1 AS DECIMAL(20)) * IF(increment = 0, @@auto_increment_increment, \
+            increment) FROM \(sequence) WHERE NOT cycle_option
             """
         query(stateSQL) {
-            guard let state = $0.first, let first = state[1], let end = state[2], let cached = state[3] else { return next([]) }
-            let (function, limit, range) = state[0] == "1" ? ("MIN", "GREATEST", "\(end) AND \(first)") : ("MAX", "LEAST", "\(first) AND \(end)")
-            let condition = "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(unlogged.magnitudeMax) AND \(unlogged.magnitudeMax)"
+            guard let state = $0.first, let first = state[1], let end = state[2], let cached = state[3] else {
+                return next([])
+            }
+            let (function, limit, range) =
+                state[0] == "1" ? ("MIN", "GREATEST", "\(end) AND \(first)") : ("MAX", "LEAST", "\(first) AND \(end)")
+            let condition =
+                "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(unlogged.magnitudeMax) AND \(unlogged.magnitudeMax)"
             // The default may have filled the cache, from which any statement may then have drawn.
-            query("SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \(condition)") {
+            query(
+                """
+                SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \
+                \(condition)
+                """
+            ) {
                 guard let last = $0.first?[0] else { return next([]) }
-                log.notice("a sequence is advanced past the values of a column that draws from it", ["sequence": "\(sequence)", "table": table])
+                log.notice(
+                    "a sequence is advanced past the values of a column that draws from it",
+                    ["sequence": "\(sequence)", "table": table]
+                )
                 query("SELECT SETVAL(\(sequence), \(last))", next)
             }
         }
     }
 
     private func query(_ sql: String, mayBeMissing: Bool = false, _ done: @escaping @LoopActor (Rows) -> Void) {
-        database.control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
-            if case .failure(let error) = result, !mayBeMissing || !error.isMissingSequence { report("\(error)", statement: sql) }
+        database.control.query(
+            "SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql
+        ) { result in
+            if case .failure(let error) = result, !mayBeMissing || !error.isMissingSequence {
+                report("\(error)", statement: sql)
+            }
             done((try? result.get())?.rows ?? [])
         }
     }

@@ -10,7 +10,8 @@ package enum DatabaseOptionCheck: Sendable {
 
     /// The server allocates these once, and the other buffers for each connection that needs them.
     private static let sharedBuffers: [String] = [
-        "innodb_buffer_pool_size", "innodb_log_buffer_size", "key_buffer_size", "aria_pagecache_buffer_size", "query_cache_size",
+        "innodb_buffer_pool_size", "innodb_log_buffer_size", "key_buffer_size", "aria_pagecache_buffer_size",
+        "query_cache_size",
     ]
 
     /// Runs mariadbd and blocks until it ends.
@@ -19,9 +20,13 @@ package enum DatabaseOptionCheck: Sendable {
     package init(_ settings: DatabaseSettings, fullNames: [String] = []) {
         do throws(MariaDBServerError) {
             let found: OptionCheck.Findings = try OptionCheck.evaluate(
-                settings.options.map { ServerSetting(name: $0.name, value: $0.value) }, program: settings.serverProgramPath)
+                settings.options.map { ServerSetting(name: $0.name, value: $0.value) },
+                program: settings.serverProgramPath
+            )
             let errors: [String] =
-                found.errors.isEmpty ? fullNames.filter { found.values[$0] == nil }.map { "\($0) is not the full name of an option" } : found.errors
+                found.errors.isEmpty
+                ? fullNames.filter { found.values[$0] == nil }.map { "\($0) is not the full name of an option" }
+                : found.errors
             self = errors.isEmpty ? .accepted(values: found.values, warnings: found.warnings) : .rejected(errors)
         } catch {
             self = .unchecked(error.description)
@@ -32,11 +37,15 @@ package enum DatabaseOptionCheck: Sendable {
     package func doubts(about option: DatabaseOption, memoryBytes: Int?, diskFreeBytes: Int?) -> [String] {
         guard case .accepted(let values, let warnings) = self, let effective = values[option.name] else { return [] }
         func namesOption(_ warning: String) -> Bool {
-            warning.replacing("--", with: " ").replacing("-", with: "_").split { !$0.isLetter && !$0.isNumber && $0 != "_" }.contains(
-                option.name[...])
+            warning.replacing("--", with: " ").replacing("-", with: "_").split {
+                !$0.isLetter && !$0.isNumber && $0 != "_"
+            }.contains(
+                option.name[...]
+            )
         }
         var doubts: [String] = Set(warnings).sorted().filter(namesOption).map { "mariadbd warns: " + $0 }
-        let encrypts: Bool = option.name.split(separator: "_").contains("encrypt") && ["TRUE", "ON", "FORCE"].contains(effective)
+        let encrypts: Bool =
+            option.name.split(separator: "_").contains("encrypt") && ["TRUE", "ON", "FORCE"].contains(effective)
         if encrypts, !values.keys.contains(where: { $0.contains("key_management") }) {
             doubts.append("\(option.name) needs a key management plugin, and the node loads none")
         }
@@ -45,10 +54,15 @@ package enum DatabaseOptionCheck: Sendable {
             doubts.append("mariadbd would use \(effective) for \(option.name)")
         }
         let shared: Double = Self.sharedBuffers.compactMap { values[$0].flatMap(Double.init) }.reduce(0, +)
-        let needed: Double = Self.sharedBuffers.contains(option.name) ? shared : option.name.hasSuffix("buffer_size") ? bytes : 0
+        let needed: Double =
+            Self.sharedBuffers.contains(option.name) ? shared : option.name.hasSuffix("buffer_size") ? bytes : 0
         if let memoryBytes, needed > Double(memoryBytes) {
             doubts.append(
-                "with that \(option.name), the server's buffers need \(UInt64(needed / 1_048_576)) MiB, and the node has \(memoryBytes >> 20) MiB")
+                """
+                with that \(option.name), the server's buffers need \(UInt64(needed / 1_048_576)) MiB, and the node \
+                has \(memoryBytes >> 20) MiB
+                """
+            )
         }
         if option.name == "innodb_log_file_size", let diskFreeBytes, bytes > Double(diskFreeBytes) {
             doubts.append("the redo log would not fit into the \(diskFreeBytes >> 20) MiB that are free")

@@ -5,7 +5,8 @@ package import EventLoop
 import Glibc
 package import MariaDBConnector
 
-/// Periodically pings the database over a dedicated connection, and checks that its disks complete a write and have free space.
+/// Periodically pings the database over a dedicated connection, and checks that its disks complete a write and have
+/// free space.
 @LoopActor package final class DatabaseProbe {
     private static let diskCheckQueue = DispatchQueue(label: "ddbnode.disk-room")
 
@@ -67,12 +68,17 @@ package import MariaDBConnector
         if isUp { scheduleTick() }
     }
 
-    private func scheduleTick() { timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() } }
+    private func scheduleTick() {
+        timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() }
+    }
 
     private func tick() {
         let applied: Position = appliedPosition.value
         healthCheck.recordTick(
-            isAnswered: isPingAnswered, freeBytes: diskSpace?.freeBytes, isDiskProgressing: !isCheckingDisk || applied != lastApplied)
+            isAnswered: isPingAnswered,
+            freeBytes: diskSpace?.freeBytes,
+            isDiskProgressing: !isCheckingDisk || applied != lastApplied
+        )
         lastApplied = applied
         tickCount += 1
         sendPing()
@@ -88,7 +94,8 @@ package import MariaDBConnector
         connection.query("DO 0") { [weak self] _ in self?.isPingAnswered = true }
     }
 
-    /// Reads the free space, and writes every other time. That happens off the loop, because a file system can block too.
+    /// Reads the free space, and writes every other time. That happens off the loop, because a file system can block
+    /// too.
     private func checkDiskSpace() {
         guard !isCheckingDisk else { return }
         isCheckingDisk = true
@@ -107,7 +114,10 @@ package import MariaDBConnector
     private nonisolated static func diskSpace(_ path: String) -> DiskSpace? {
         var facts = statvfs()
         guard statvfs(path, &facts) == 0 else { return nil }
-        return DiskSpace(freeBytes: UInt64(facts.f_bavail) * UInt64(facts.f_frsize), sizeBytes: UInt64(facts.f_blocks) * UInt64(facts.f_frsize))
+        return DiskSpace(
+            freeBytes: UInt64(facts.f_bavail) * UInt64(facts.f_frsize),
+            sizeBytes: UInt64(facts.f_blocks) * UInt64(facts.f_frsize)
+        )
     }
 }
 

@@ -21,34 +21,50 @@ package struct DatabaseSurvey: Sendable {
 
     /// The variables that change the results of statements, and those that size the server.
     private static let variableNames: [String] = [
-        "version", "sql_mode", "character_set_server", "collation_server", "time_zone", "system_time_zone", "lower_case_table_names",
-        "max_allowed_packet", "tx_isolation", "default_storage_engine", "explicit_defaults_for_timestamp", "old_mode", "innodb_strict_mode",
-        "innodb_ft_min_token_size", "group_concat_max_len", "event_scheduler", "innodb_buffer_pool_size", "innodb_log_file_size",
+        "version", "sql_mode", "character_set_server", "collation_server", "time_zone", "system_time_zone",
+        "lower_case_table_names", "max_allowed_packet", "tx_isolation", "default_storage_engine",
+        "explicit_defaults_for_timestamp", "old_mode", "innodb_strict_mode", "innodb_ft_min_token_size",
+        "group_concat_max_len", "event_scheduler", "innodb_buffer_pool_size", "innodb_log_file_size",
     ]
     private static let tableQuery: TableQuery = TableQuery(
-        where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)", [.columns, .indexes],
-        columnCondition: "DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER' OR EXTRA LIKE '%on update%' OR EXTRA LIKE '%auto_increment%'")
+        where: "TABLE_SCHEMA NOT IN \(SchemaScope.reservedDatabasesSQL)",
+        [.columns, .indexes],
+        columnCondition:
+            """
+            DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER' OR EXTRA LIKE '%on update%' OR EXTRA LIKE \
+            '%auto_increment%'
+            """
+    )
     private static let queries: [String] = [
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\(variableNames.map { "'\($0)'" }.joined(separator: ",")))",
-        "SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL",
-        "SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = 'UPDATE'",
+        """
+        SELECT PLUGIN_NAME, PLUGIN_LIBRARY FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE' AND \
+        PLUGIN_LIBRARY IS NOT NULL
+        """,
+        """
+        SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = \
+        'UPDATE'
+        """,
     ]
     /// The accounts of the users that have a local one with which a client can log in.
     private static let localUsersSQL: String = """
         SELECT User, Host FROM mysql.global_priv WHERE Host <> '' AND User IN (SELECT User FROM mysql.global_priv \
-        WHERE (Host IN ('localhost', '::1') OR Host LIKE '127.%') AND User NOT IN ('', 'root', 'mysql') AND User NOT LIKE 'ddbnode\\_%' \
-        AND User <> 'import_accounts' AND JSON_VALUE(Priv, '$.plugin') <> 'unix_socket' AND NOT IFNULL(JSON_VALUE(Priv, '$.account_locked'), 0)) LIMIT 2000
+        WHERE (Host IN ('localhost', '::1') OR Host LIKE '127.%') AND User NOT IN ('', 'root', 'mysql') AND User NOT \
+        LIKE 'ddbnode\\_%' AND User <> 'import_accounts' AND JSON_VALUE(Priv, '$.plugin') <> 'unix_socket' AND NOT \
+        IFNULL(JSON_VALUE(Priv, '$.account_locked'), 0)) LIMIT 2000
         """
     /// The statistics count pages, so they give no size if a table has smaller ones.
     private static let statisticsSQL: String = """
-        SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM mysql.innodb_table_stats \
-        WHERE NOT EXISTS (SELECT 1 FROM information_schema.INNODB_SYS_TABLES WHERE ZIP_PAGE_SIZE > 0)
+        SELECT database_name, table_name, (clustered_index_size + sum_of_other_index_sizes) * @@innodb_page_size FROM \
+        mysql.innodb_table_stats WHERE NOT EXISTS (SELECT 1 FROM information_schema.INNODB_SYS_TABLES WHERE \
+        ZIP_PAGE_SIZE > 0)
         """
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.survey")
     private static let timeoutMs: Int = 60_000
 
     package let variables: [(name: String, value: String)]
-    /// The tables without a primary key or a unique key on `NOT NULL` columns, largest first, each with the steps that add one.
+    /// The tables without a primary key or a unique key on `NOT NULL` columns, largest first, each with the steps that
+    /// add one.
     package let keylessTables: [(table: Table, fix: String)]
     package let nonTransactionalTables: [Table]
     /// The tables that MariaDB replicates wrongly, each with the column that causes it and an explanation.
@@ -60,10 +76,14 @@ package struct DatabaseSurvey: Sendable {
     package let usesPAMHelper: Bool
 
     private init(
-        _ results: [[[String?]]], _ listing: Listing, _ defaults: [SequenceRepair.UnloggedDefault], cascades: [(table: ObjectName, column: String)]
+        _ results: [[[String?]]],
+        _ listing: Listing,
+        _ defaults: [SequenceRepair.UnloggedDefault],
+        cascades: [(table: ObjectName, column: String)]
     ) {
         func table(_ table: TableDescription) -> Table { Table(name: table.name.quoted, engine: table.engine) }
-        let tables: [TableDescription] = listing.tables.map { ($0, listing.bytes[$0.name] ?? 0) }.sorted { $0.1 > $1.1 }.map(\.0)
+        let tables: [TableDescription] = listing.tables.map { ($0, listing.bytes[$0.name] ?? 0) }.sorted { $0.1 > $1.1 }
+            .map(\.0)
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         plugins = results[1].compactMap { $0[0] }
         usesPAMHelper = results[1].contains { $0[1] == "auth_pam.so" }
@@ -71,39 +91,62 @@ package struct DatabaseSurvey: Sendable {
         // InnoDB's statistics name a partition `table#P#partition`.
         let partitioned: Set<ObjectName> = Set(
             listing.bytes.keys.compactMap { name in
-                name.name.firstRange(of: "#P#").map { ObjectName(database: name.database, name: String(name.name[..<$0.lowerBound])) }
-            })
+                name.name.firstRange(of: "#P#").map {
+                    ObjectName(database: name.database, name: String(name.name[..<$0.lowerBound]))
+                }
+            }
+        )
         keylessTables = tables.filter { !$0.indexes.contains(where: \.identifiesRows) }.map {
-            (table($0), AddedKeyAdvice(table: $0, hasUpdateTrigger: triggered.contains($0.name), isPartitioned: partitioned.contains($0.name)).text)
+            (
+                table($0),
+                AddedKeyAdvice(
+                    table: $0,
+                    hasUpdateTrigger: triggered.contains($0.name),
+                    isPartitioned: partitioned.contains($0.name)
+                ).text
+            )
         }
         nonTransactionalTables = tables.filter { !$0.isTransactional }.map(table)
         let unlogged: String =
-            "the server may not log the sequence values that this default draws, so a new master may repeat them; call NEXTVAL() in a "
-            + "BEFORE INSERT trigger instead"
-        var problems: [(table: ObjectName, column: String, reason: String)] = cascades.map { ($0.table, $0.column, CascadeCheck.explanation) }
+            """
+            the server may not log the sequence values that this default draws, so a new master may repeat them; call \
+            NEXTVAL() in a BEFORE INSERT trigger instead
+            """
+        var problems: [(table: ObjectName, column: String, reason: String)] = cascades.map {
+            ($0.table, $0.column, CascadeCheck.explanation)
+        }
         problems += defaults.filter { $0.sequence == nil }.map { ($0.table, $0.column.name, unlogged) }
         problems += tables.compactMap { table in
             ColumnHazards(table.tableColumns).reasons.first.map { (table.name, $0.column, $0.reason.explanation) }
         }
-        divergingTables = problems.map { ($0.table.quoted, "\(Quoting.identifier($0.column)): \($0.reason)") }.sorted { $0.name < $1.name }
+        divergingTables = problems.map { ($0.table.quoted, "\(Quoting.identifier($0.column)): \($0.reason)") }.sorted {
+            $0.name < $1.name
+        }
         innoDBBytes = tables.filter { $0.engine == "InnoDB" }.reduce(0) { $0 + (listing.bytes[$1.name] ?? 0) }
     }
 
     @LoopActor private static func listTables(
-        on connection: ControlConnection, _ loop: EventLoop, done: @escaping @LoopActor (Result<Listing, DatabaseError>) -> Void
+        on connection: ControlConnection,
+        _ loop: EventLoop,
+        done: @escaping @LoopActor (Result<Listing, DatabaseError>) -> Void
     ) {
         connection.queryInOrder(tableQuery.statements) { result in
             loop.run(on: queue, { result.map(tableQuery.tables) }) { found in
                 guard case .success(let all) = found else { return done(found.map { ($0, [:]) }) }
-                let tables: [TableDescription] = all.filter { $0.hasRows && !["", "SPIDER", "FEDERATED", "BLACKHOLE"].contains($0.engine) }
+                let tables: [TableDescription] = all.filter {
+                    $0.hasRows && !["", "SPIDER", "FEDERATED", "BLACKHOLE"].contains($0.engine)
+                }
                 readSizes(of: tables, on: connection) { done($0.map { (tables, $0) }) }
             }
         }
     }
 
-    /// Opening a table is slow and evicts another from the server's cache, so InnoDB's stored statistics serve where they exist.
+    /// Opening a table is slow and evicts another from the server's cache, so InnoDB's stored statistics serve where
+    /// they exist.
     @LoopActor private static func readSizes(
-        of tables: [TableDescription], on connection: ControlConnection, done: @escaping (Result<[ObjectName: Int], DatabaseError>) -> Void
+        of tables: [TableDescription],
+        on connection: ControlConnection,
+        done: @escaping (Result<[ObjectName: Int], DatabaseError>) -> Void
     ) {
         connection.query(statisticsSQL) { statistics in
             let rows: [[String?]] = (try? statistics.get().rows) ?? []
@@ -113,15 +156,22 @@ package struct DatabaseSurvey: Sendable {
             let list: (KeyPath<ObjectName, String>) -> String = { part in
                 Set(others.map { "BINARY " + Quoting.stringLiteral($0[keyPath: part]) }).joined(separator: ", ")
             }
-            connection.readTables(TableQuery(where: "TABLE_SCHEMA IN (\(list(\.database))) AND TABLE_NAME IN (\(list(\.name)))", [.sizes])) {
+            connection.readTables(
+                TableQuery(where: "TABLE_SCHEMA IN (\(list(\.database))) AND TABLE_NAME IN (\(list(\.name)))", [.sizes])
+            ) {
                 done($0.map { opened in stored.merging(opened.map { ($0.name, $0.bytes) }) { $1 } })
             }
         }
     }
 
     /// Uses a connection of its own, because listing many tables takes long.
-    @LoopActor package static func run(_ database: LocalDatabase, done: @escaping @LoopActor (Result<DatabaseSurvey, Failure>) -> Void) {
-        guard var target = database.administratorTarget else { return done(.failure(Failure(reason: "the database is down"))) }
+    @LoopActor package static func run(
+        _ database: LocalDatabase,
+        done: @escaping @LoopActor (Result<DatabaseSurvey, Failure>) -> Void
+    ) {
+        guard var target = database.administratorTarget else {
+            return done(.failure(Failure(reason: "the database is down")))
+        }
         // The short timeout skips a table that another session has locked.
         target.setupStatements.append("SET SESSION lock_wait_timeout=1")
         let connection = ControlConnection(database.loop)
@@ -144,7 +194,11 @@ package struct DatabaseSurvey: Sendable {
                         do throws(DatabaseError) { listing = try listed.get() } catch { return finish(.failure(error)) }
                         connection.queryInOrder(queries) { result in
                             finish(
-                                result.map { rows in { @Sendable in DatabaseSurvey(rows, listing, defaults, cascades: (try? cascades.get()) ?? []) } }
+                                result.map { rows in
+                                    { @Sendable in
+                                        DatabaseSurvey(rows, listing, defaults, cascades: (try? cascades.get()) ?? [])
+                                    }
+                                }
                             )
                         }
                     }
@@ -154,7 +208,12 @@ package struct DatabaseSurvey: Sendable {
     }
 
     /// An external database may hide its accounts, and then the list is empty.
-    @LoopActor package static func listLocalUsers(_ database: LocalDatabase, done: @escaping @LoopActor ([GatewayLogins.Account]) -> Void) {
-        database.control.query(localUsersSQL) { result in done(((try? result.get().rows) ?? []).map { ($0[0] ?? "", $0[1] ?? "") }) }
+    @LoopActor package static func listLocalUsers(
+        _ database: LocalDatabase,
+        done: @escaping @LoopActor ([GatewayLogins.Account]) -> Void
+    ) {
+        database.control.query(localUsersSQL) { result in
+            done(((try? result.get().rows) ?? []).map { ($0[0] ?? "", $0[1] ?? "") })
+        }
     }
 }

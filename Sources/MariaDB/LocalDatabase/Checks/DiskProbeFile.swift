@@ -21,6 +21,8 @@ final class DiskProbeFile: @unchecked Sendable {
             guard descriptor >= 0 else { return }
             unlink(path)
         }
-        if pwrite(descriptor, [UInt8](repeating: 0, count: Self.blockBytes), Self.blockBytes, 0) > 0 { fdatasync(descriptor) }
+        if pwrite(descriptor, [UInt8](repeating: 0, count: Self.blockBytes), Self.blockBytes, 0) > 0 {
+            fdatasync(descriptor)
+        }
     }
 }

@@ -22,14 +22,20 @@ import MariaDBServer
             let found: SmallResult
             do { found = try result.get() } catch { return done(["its settings can't be read: \(error)"]) }
             let problems = required.unmetSettings(.checkedIfExternal) { found[$0] }.map {
-                "\($0.variable) is \(found[$0.variable] ?? "NULL"): set \($0.variable)=\($0.serverOption.value) in its [mariadbd] section and restart it"
+                """
+                \($0.variable) is \(found[$0.variable] ?? "NULL"): set \($0.variable)=\($0.serverOption.value) in its \
+                [mariadbd] section and restart it
+                """
             }
             checkPrivileges { done(problems + $0) }
         }
     }
 
     private var requiredPrivileges: [String] {
-        var needed = ["SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN", "READ_ONLY ADMIN"]
+        var needed = [
+            "SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN",
+            "READ_ONLY ADMIN",
+        ]
         if !serverSupport.superIncludesAdministration { needed += ["BINLOG ADMIN", "REPLICATION MASTER ADMIN"] }
         return needed + (role == .slave ? ["REPLICATION SLAVE ADMIN", "SLAVE MONITOR"] : [])
     }
@@ -43,7 +49,11 @@ import MariaDBServer
             }
             let granted = Set(lists.flatMap { $0.split(separator: ", ") }.map(String.init))
             if granted.contains("ALL PRIVILEGES") { return done([]) }
-            done(requiredPrivileges.filter { !granted.contains($0) }.map { "the node's account lacks \($0): GRANT \($0) ON *.* TO it" })
+            done(
+                requiredPrivileges.filter { !granted.contains($0) }.map {
+                    "the node's account lacks \($0): GRANT \($0) ON *.* TO it"
+                }
+            )
         }
     }
 }

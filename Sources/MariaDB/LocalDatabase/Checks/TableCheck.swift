@@ -5,9 +5,9 @@ package import NodeLogging
 
 /// Finds the tables that the database cannot read.
 ///
-/// It opens every table after each start of the database, and again after a client has met a damaged one. It rechecks the damaged
-/// tables until they are repaired or dropped. It reads one row of each table, so it does not find damage deep inside an InnoDB table
-/// before a client does.
+/// It opens every table after each start of the database, and again after a client has met a damaged one. It rechecks
+/// the damaged tables until they are repaired or dropped. It reads one row of each table, so it does not find damage
+/// deep inside an InnoDB table before a client does.
 @LoopActor package final class TableCheck {
     private struct Table {
         /// The quoted name, qualified with its database.
@@ -22,9 +22,10 @@ package import NodeLogging
     /// Skips MEMORY tables, because opening one logs a TRUNCATE, and engines that may connect to other servers.
     /// A table whose engine is NULL has a damaged definition.
     private static let listTablesSQL = """
-        SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
-        AND BINARY TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
-        AND (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND BINARY TABLE_SCHEMA <> 'mysql')
+        SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', \
+        'SYSTEM VERSIONED') AND BINARY TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') AND \
+        (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND BINARY TABLE_SCHEMA \
+        <> 'mysql')
         """
 
     private let connection: ControlConnection
@@ -49,14 +50,22 @@ package import NodeLogging
         guard target != nil else { return nil }
         guard hasScanned else { return "This node is still checking that its tables are readable." }
         guard !damagedTables.isEmpty else { return nil }
-        let names = damagedTables.prefix(Self.namesShownMax).map { "\($0.table.name) (error \($0.error))" }.joined(separator: ", ")
-        let more = damagedTables.count > Self.namesShownMax ? " and \(damagedTables.count - Self.namesShownMax) more" : ""
-        return "This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the master, or REPAIR TABLE."
+        let names = damagedTables.prefix(Self.namesShownMax).map { "\($0.table.name) (error \($0.error))" }.joined(
+            separator: ", "
+        )
+        let more =
+            damagedTables.count > Self.namesShownMax ? " and \(damagedTables.count - Self.namesShownMax) more" : ""
+        return
+            """
+            This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the \
+            master, or REPAIR TABLE.
+            """
     }
 
     /// Sets the database to check. Nil means that it is down.
     ///
-    /// - Parameter isNewRun: whether the database has started since the last target was set, which requires a full scan.
+    /// - Parameter isNewRun: whether the database has started since the last target was set, which requires a full
+    ///   scan.
     package func setTarget(_ new: DatabaseTarget?, isNewRun: Bool, afterCrash: Bool) {
         generation += 1
         target = new
@@ -92,7 +101,8 @@ package import NodeLogging
             let tables = list.rows.map { row in
                 Table(
                     name: "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))",
-                    needsCheckTable: ["MyISAM", "Aria"].contains(row[2]))
+                    needsCheckTable: ["MyISAM", "Aria"].contains(row[2])
+                )
             }
             check(tables[...], found: [])
         }
@@ -100,7 +110,9 @@ package import NodeLogging
 
     private func check(_ tables: ArraySlice<Table>, found: [(table: Table, error: UInt32)]) {
         guard let table = tables.first else { return finishRun(found) }
-        let next: @LoopActor (UInt32?) -> Void = { [self] error in check(tables.dropFirst(), found: found + (error.map { [(table, $0)] } ?? [])) }
+        let next: @LoopActor (UInt32?) -> Void = { [self] error in
+            check(tables.dropFirst(), found: found + (error.map { [(table, $0)] } ?? []))
+        }
         // The index hint fails on a view, which would run a client's functions with the node's privileges.
         query("SELECT 1 FROM \(table.name) USE INDEX () LIMIT 1") { [self] result in
             if case .failure(let error) = result {
@@ -121,7 +133,11 @@ package import NodeLogging
         guard let found else { return isScanDue = true }
         let known = Set(damagedTables.map(\.table.name))
         for entry in found.lazy.filter({ !known.contains($0.table.name) }).prefix(Self.namesShownMax) {
-            log.logAndAudit("a table is unreadable", ["table": entry.table.name, "error_number": "\(entry.error)"], as: .error)
+            log.logAndAudit(
+                "a table is unreadable",
+                ["table": entry.table.name, "error_number": "\(entry.error)"],
+                as: .error
+            )
         }
         damagedTables = found
         hasScanned = true

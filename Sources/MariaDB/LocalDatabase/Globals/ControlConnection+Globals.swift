@@ -5,7 +5,12 @@ package import MariaDBConnector
 @LoopActor extension ControlConnection {
     /// Returns nil if the server has no such global variable.
     package func readGlobal(_ name: String, _ done: @escaping @LoopActor (String?) -> Void) {
-        query("SELECT GLOBAL_VALUE FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = \(Quoting.stringLiteral(name))") {
+        query(
+            """
+            SELECT GLOBAL_VALUE FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = \
+            \(Quoting.stringLiteral(name))
+            """
+        ) {
             done((try? $0.get())?.firstField)
         }
     }

@@ -2,8 +2,8 @@ import ClusterModel
 
 /// Compares the status of each event with the replicated record of it in `ddbnode.events`.
 ///
-/// A slave marks every replicated event as SLAVESIDE_DISABLED, whether it was enabled or not. The master therefore records the statuses, and a
-/// new master restores them.
+/// A slave marks every replicated event as SLAVESIDE_DISABLED, whether it was enabled or not. The master therefore
+/// records the statuses, and a new master restores them.
 package struct EventStatuses {
     private struct Name: Hashable {
         let database: String
@@ -17,21 +17,22 @@ package struct EventStatuses {
         /// Whether a client has changed the event on this master, which makes its status newer than any record.
         let isChangedHere: Bool
         let definer: String
-        /// The columns that ALTER EVENT overwrites, as assignments: those that it takes from the session's variables, and the others.
+        /// The columns that ALTER EVENT overwrites, as assignments: those that it takes from the session's variables,
+        /// and the others.
         let characterSets: String
         let otherColumns: String
     }
 
     package static let localSQL: String = """
-        SELECT db, name, IF(status = 'SLAVESIDE_DISABLED' AND originator <> @@GLOBAL.server_id, NULL, status = 'ENABLED'), definer, \
-        CONCAT('character_set_client=', QUOTE(character_set_client), ', collation_connection=', QUOTE(collation_connection)), \
-        CONCAT('modified=', QUOTE(modified), ', db_collation=', QUOTE(db_collation)), \
+        SELECT db, name, IF(status = 'SLAVESIDE_DISABLED' AND originator <> @@GLOBAL.server_id, NULL, status = \
+        'ENABLED'), definer, CONCAT('character_set_client=', QUOTE(character_set_client), ', collation_connection=', \
+        QUOTE(collation_connection)), CONCAT('modified=', QUOTE(modified), ', db_collation=', QUOTE(db_collation)), \
         originator = @@GLOBAL.server_id FROM mysql.event
         """
     static let recordedSQL: String = "SELECT db, name, enabled FROM ddbnode.events"
     private static let createTableSQL: String = """
-        CREATE TABLE IF NOT EXISTS ddbnode.events (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, enabled BOOLEAN NOT NULL, \
-        PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin
+        CREATE TABLE IF NOT EXISTS ddbnode.events (db VARCHAR(64) NOT NULL, name VARCHAR(64) NOT NULL, enabled BOOLEAN \
+        NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin
         """
 
     private let events: [LocalEvent]
@@ -41,39 +42,54 @@ package struct EventStatuses {
         func name(_ row: [String?]) -> Name { Name(database: row[0] ?? "", event: row[1] ?? "") }
         events = local.map {
             LocalEvent(
-                name: name($0), isEnabled: $0[2].map { $0 == "1" }, isChangedHere: $0[6] == "1", definer: $0[3] ?? "", characterSets: $0[4] ?? "",
-                otherColumns: $0[5] ?? "")
+                name: name($0),
+                isEnabled: $0[2].map { $0 == "1" },
+                isChangedHere: $0[6] == "1",
+                definer: $0[3] ?? "",
+                characterSets: $0[4] ?? "",
+                otherColumns: $0[5] ?? ""
+            )
         }
         self.recorded = Dictionary(recorded.map { (name($0), $0[2] == "1") }) { first, _ in first }
     }
 
-    /// The statements that give the local events their recorded status, one for each event. They are not written to the binlog.
+    /// The statements that give the local events their recorded status, one for each event. They are not written to the
+    /// binlog.
     ///
-    /// The server reads an event's body in the stored character set, so no step changes that. The session gets its own back, also after an error.
+    /// The server reads an event's body in the stored character set, so no step changes that. The session gets its own
+    /// back, also after an error.
     var restoringSQL: [String] {
         let reset: String = "SET character_set_client=own_client, collation_connection=own_collation"
         return events.compactMap { event -> String? in
-            guard !event.isChangedHere, let isEnabled = recorded[event.name], isEnabled != event.isEnabled else { return nil }
+            guard !event.isChangedHere, let isEnabled = recorded[event.name], isEnabled != event.isEnabled else {
+                return nil
+            }
             let name = "\(Quoting.identifier(event.name.database)).\(Quoting.identifier(event.name.event))"
             return """
-                SET STATEMENT sql_log_bin=0 FOR BEGIN NOT ATOMIC DECLARE own_client VARCHAR(64) DEFAULT @@character_set_client; \
-                DECLARE own_collation VARCHAR(64) DEFAULT @@collation_connection; \
-                DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN \(reset); RESIGNAL; END; SET \(event.characterSets); \
-                ALTER DEFINER=\(Self.account(event.definer)) EVENT \(name) \(isEnabled ? "ENABLE" : "DISABLE"); \
-                UPDATE mysql.event SET \(event.otherColumns) WHERE \(Self.condition(event.name)); \(reset); END
+                SET STATEMENT sql_log_bin=0 FOR BEGIN NOT ATOMIC DECLARE own_client VARCHAR(64) DEFAULT \
+                @@character_set_client; DECLARE own_collation VARCHAR(64) DEFAULT @@collation_connection; DECLARE EXIT \
+                HANDLER FOR SQLEXCEPTION BEGIN \(reset); RESIGNAL; END; SET \(event.characterSets); ALTER \
+                DEFINER=\(Self.account(event.definer)) EVENT \(name) \(isEnabled ? "ENABLE" : "DISABLE"); UPDATE \
+                mysql.event SET \(event.otherColumns) WHERE \(Self.condition(event.name)); \(reset); END
                 """
         }
     }
 
-    /// The statements that give one server's events the statuses that they have on another. The rows are of `localSQL`, with NULL as empty text.
+    /// The statements that give one server's events the statuses that they have on another. The rows are of `localSQL`,
+    /// with NULL as empty text.
     package static func copyingSQL(from origin: [[String]], to local: [[String]]) -> [String] {
-        EventStatuses(local: local.map { $0.dropLast().map { $0.isEmpty ? nil : $0 } + ["0"] }, recorded: origin.filter { !$0[2].isEmpty })
-            .restoringSQL
+        EventStatuses(
+            local: local.map { $0.dropLast().map { $0.isEmpty ? nil : $0 } + ["0"] },
+            recorded: origin.filter { !$0[2].isEmpty }
+        )
+        .restoringSQL
     }
 
     /// The statements that bring the record up to date.
     var recordingSQL: [String] {
-        let dropped = Set(recorded.keys).subtracting(events.map(\.name)).map { "DELETE FROM ddbnode.events WHERE \(Self.condition($0))" }
+        let dropped = Set(recorded.keys).subtracting(events.map(\.name)).map {
+            "DELETE FROM ddbnode.events WHERE \(Self.condition($0))"
+        }
         let changed = events.compactMap { event -> String? in
             guard let isEnabled = event.isEnabled, isEnabled != recorded[event.name] else { return nil }
             let database = Quoting.stringLiteral(event.name.database)

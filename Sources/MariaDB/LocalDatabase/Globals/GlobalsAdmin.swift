@@ -4,7 +4,8 @@ package import MariaDBConnector
 import NodeConfig
 package import StatementGate
 
-/// Operations on the global variables and the event scheduler of one run of the server. Only one may be in progress at a time.
+/// Operations on the global variables and the event scheduler of one run of the server. Only one may be in progress at
+/// a time.
 ///
 /// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class GlobalsAdmin {
@@ -24,12 +25,19 @@ package import StatementGate
     private var isSchedulerOn: Bool?
     private var areEventsRestored = false
 
-    /// - Parameter former: the one that has served the same run of the server, and knows its values from before any setting.
+    /// - Parameter former: the one that has served the same run of the server, and knows its values from before any
+    ///   setting.
     package init(_ loop: EventLoop, _ target: DatabaseTarget, after former: GlobalsAdmin?) {
-        if let former { (valuesAtStart, stored, applied, refusals) = (former.valuesAtStart, former.stored, former.applied, former.refusals) }
+        if let former {
+            (valuesAtStart, stored, applied, refusals) = (
+                former.valuesAtStart, former.stored, former.applied, former.refusals
+            )
+        }
         var target = target
         // In strict mode, the server refuses a value that it would otherwise cut down.
-        target.setupStatements.append("SET SESSION lock_wait_timeout=1, innodb_lock_wait_timeout=2, sql_mode='STRICT_ALL_TABLES'")
+        target.setupStatements.append(
+            "SET SESSION lock_wait_timeout=1, innodb_lock_wait_timeout=2, sql_mode='STRICT_ALL_TABLES'"
+        )
         connection = ControlConnection(loop)
         connection.setTarget(target)
     }
@@ -61,7 +69,9 @@ package import StatementGate
     ///   - reset: the variables that a client has set to DEFAULT, which the server takes to mean its built-in value.
     ///   - isPending: whether a client has assigned the variable a value that is not stored yet, and must stay.
     package func applyStoredGlobals(
-        reset: [String] = [], isPending: @escaping @LoopActor (String) -> Bool = { _ in false }, _ done: @escaping LocalDatabase.ResultHandler<Bool>
+        reset: [String] = [],
+        isPending: @escaping @LoopActor (String) -> Bool = { _ in false },
+        _ done: @escaping LocalDatabase.ResultHandler<Bool>
     ) {
         guard let valuesAtStart else {
             return readRows(GlobalVariables.selectSQL, else: done) { [self] in
@@ -74,7 +84,8 @@ package import StatementGate
             let wanted: StoredGlobals = stored.following(options)
             // The zone's rows may have arrived since.
             let retried: [String] = refusals["time_zone"] == nil ? [] : ["time_zone"]
-            let statements = wanted.applyingSQL(after: applied, reset: reset, again: retried, atStart: valuesAtStart).filter { !isPending($0.name) }
+            let statements = wanted.applyingSQL(after: applied, reset: reset, again: retried, atStart: valuesAtStart)
+                .filter { !isPending($0.name) }
             let hasChanged: Bool = wanted != applied || !reset.isEmpty
             refusals = refusals.filter { wanted[$0.key] != nil }
             apply(statements[...]) { [self] result in
@@ -84,18 +95,24 @@ package import StatementGate
         }
     }
 
-    private func apply(_ statements: ArraySlice<(name: String, sql: String)>, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+    private func apply(
+        _ statements: ArraySlice<(name: String, sql: String)>,
+        _ done: @escaping LocalDatabase.ResultHandler<Void>
+    ) {
         guard let (name, sql) = statements.first else { return done(.success(())) }
         connection.query(sql) { [self] result in
             if case .failure(let error) = result, error.lostConnection { return done(.failure(error)) }
             if case .failure(let error) = result { refusals[name] = error.messageText } else { refusals[name] = nil }
-            guard refusals[name] == nil, stored[name] == nil, let isOn = ["ON": true, "OFF": false][options.first { $0.name == name }?.value ?? ""]
+            guard refusals[name] == nil, stored[name] == nil,
+                let isOn = ["ON": true, "OFF": false][options.first { $0.name == name }?.value ?? ""]
             else {
                 return apply(statements.dropFirst(), done)
             }
             // The server ignores some switches that it cannot change now.
             connection.query("SELECT @@GLOBAL.\(Quoting.identifier(name))") { [self] result in
-                if (try? result.get())?.firstField == (isOn ? "0" : "1") { refusals[name] = "the server has kept its value" }
+                if (try? result.get())?.firstField == (isOn ? "0" : "1") {
+                    refusals[name] = "the server has kept its value"
+                }
                 apply(statements.dropFirst(), done)
             }
         }
@@ -116,7 +133,12 @@ package import StatementGate
             readRows(StoredGlobals.selectSQL, else: done) { [self] globals in
                 write(
                     RecordedConfiguration.recordingSQL(
-                        configuration, recorded: RecordedConfiguration.configuration(rows: recorded), globals: StoredGlobals(rows: globals)), done)
+                        configuration,
+                        recorded: RecordedConfiguration.configuration(rows: recorded),
+                        globals: StoredGlobals(rows: globals)
+                    ),
+                    done
+                )
             }
         }
     }
@@ -133,7 +155,11 @@ package import StatementGate
 
     /// On the master: stores the ID of a key or of its token.
     package func revokeKey(_ id: String, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
-        let create: String = "CREATE TABLE IF NOT EXISTS ddbnode.revoked_keys (id VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY) ENGINE=InnoDB"
+        let create: String =
+            """
+            CREATE TABLE IF NOT EXISTS ddbnode.revoked_keys (id VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY) \
+            ENGINE=InnoDB
+            """
         write([create, "INSERT IGNORE INTO ddbnode.revoked_keys VALUES (\(Quoting.stringLiteral(id)))"], done)
     }
 
@@ -177,12 +203,15 @@ package import StatementGate
 
     /// A table that does not exist yet counts as empty.
     private func readRows<Value>(
-        _ sql: String, else fail: @escaping LocalDatabase.ResultHandler<Value>, _ next: @escaping @LoopActor ([[String?]]) -> Void
+        _ sql: String,
+        else fail: @escaping LocalDatabase.ResultHandler<Value>,
+        _ next: @escaping @LoopActor ([[String?]]) -> Void
     ) {
         connection.query(sql) { result in
             switch result {
             case .success(let found): next(found.rows)
-            case .failure(let error): if Self.absentTableErrorNumbers.contains(error.number) { next([]) } else { fail(.failure(error)) }
+            case .failure(let error):
+                if Self.absentTableErrorNumbers.contains(error.number) { next([]) } else { fail(.failure(error)) }
             }
         }
     }

@@ -14,13 +14,17 @@ package struct LiveOptions: Equatable, Sendable {
     package init(started: DatabaseSettings, wanted: DatabaseSettings, revisions: [String: Int]) {
         self.wanted = wanted
         self.revisions = revisions.filter { Self.isSafeWhileRunning($0.key) }
-        let zone: String? = (revisions[DatabaseOption.timeZone] == nil ? started : wanted).options[DatabaseOption.timeZone]
+        let zone: String? = (revisions[DatabaseOption.timeZone] == nil ? started : wanted).options[
+            DatabaseOption.timeZone
+        ]
         zoneName = zone.flatMap { ServerSetting.isZoneName($0) ? $0 : nil }
     }
 
-    /// The applier's options need it stopped, `mariadb-backup` cannot follow a redo log that is resized, and a slave repeats DDL later.
+    /// The applier's options need it stopped, `mariadb-backup` cannot follow a redo log that is resized, and a slave
+    /// repeats DDL later.
     private static func isSafeWhileRunning(_ option: String) -> Bool {
-        !option.hasPrefix("slave_") && option != "innodb_log_file_size" && !SessionVariables.globalsAffectingDDL.contains(option)
+        !option.hasPrefix("slave_") && option != "innodb_log_file_size"
+            && !SessionVariables.globalsAffectingDDL.contains(option)
     }
 
     /// Returns the variables' values, as mariadbd derives them from the options, or nil if it cannot. The call blocks.
@@ -31,10 +35,20 @@ package struct LiveOptions: Equatable, Sendable {
             values = found.mapValues { ["TRUE": "ON", "FALSE": "OFF"][$0] ?? $0 }
         }
         values[DatabaseOption.timeZone] = zoneName ?? wanted.options[DatabaseOption.timeZone] ?? "SYSTEM"
-        let changed: [(String, Int)] = revisions.flatMap { option, revision in DatabaseOption.names(affectedBy: option).map { ($0, revision) } }
-        return Dictionary(changed + (zoneName == nil ? [] : [(DatabaseOption.timeZone, 0)]), uniquingKeysWith: max).sorted(by: <).compactMap {
-            option, revision in
-            values[option].map { StoredGlobals.Setting(name: DatabaseOption.variable(of: option), value: $0, sequence: UInt64(revision)) }
+        let changed: [(String, Int)] = revisions.flatMap { option, revision in
+            DatabaseOption.names(affectedBy: option).map { ($0, revision) }
         }
+        return Dictionary(changed + (zoneName == nil ? [] : [(DatabaseOption.timeZone, 0)]), uniquingKeysWith: max)
+            .sorted(by: <).compactMap {
+                option,
+                revision in
+                values[option].map {
+                    StoredGlobals.Setting(
+                        name: DatabaseOption.variable(of: option),
+                        value: $0,
+                        sequence: UInt64(revision)
+                    )
+                }
+            }
     }
 }

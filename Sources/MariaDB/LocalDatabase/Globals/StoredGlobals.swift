@@ -2,9 +2,11 @@ import ClusterModel
 import NodeConfig
 import StatementGate
 
-/// The global variables that clients have set for the whole cluster, and the SQL that stores them in `ddbnode.settings` and applies them.
+/// The global variables that clients have set for the whole cluster, and the SQL that stores them in `ddbnode.settings`
+/// and applies them.
 ///
-/// The master creates the table through the binlog when it first needs it, so that a slave of an older release receives it too.
+/// The master creates the table through the binlog when it first needs it, so that a slave of an older release receives
+/// it too.
 package struct StoredGlobals: Equatable {
     package struct Setting: Equatable, Sendable {
         package let name: String
@@ -26,7 +28,9 @@ package struct StoredGlobals: Equatable {
 
     init(rows: [[String?]] = []) {
         all = rows.compactMap { row in
-            guard row.count == 3, let name = row[0], GlobalAssignment.isClusterWide(name), let sequence = row[2].flatMap({ UInt64($0) }) else {
+            guard row.count == 3, let name = row[0], GlobalAssignment.isClusterWide(name),
+                let sequence = row[2].flatMap({ UInt64($0) })
+            else {
                 return nil
             }
             return Setting(name: name, value: row[1], sequence: sequence)
@@ -54,9 +58,11 @@ package struct StoredGlobals: Equatable {
     /// Returns the statements that store the assignments, with the values that the server has now.
     ///
     /// - Parameter refused: the stored variables whose values this server does not have.
-    func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables, refused: Set<String> = []) -> [String] {
+    func storingSQL(_ assignments: [GlobalAssignment], current: GlobalVariables, refused: Set<String> = []) -> [String]
+    {
         let shared: [GlobalAssignment] = assignments.filter {
-            GlobalAssignment.isClusterWide($0.name) && current[$0.name] != nil && ($0.isDefault || !current.unassignable.contains($0.name))
+            GlobalAssignment.isClusterWide($0.name) && current[$0.name] != nil
+                && ($0.isDefault || !current.unassignable.contains($0.name))
         }
         guard !shared.isEmpty else { return [] }
         var sequence: UInt64 = all.last?.sequence ?? 0
@@ -71,34 +77,52 @@ package struct StoredGlobals: Equatable {
             return assignment.isDefault ? names(ofOption: option) : byOption[option]?.map(\.name) ?? []
         }
         // An assignment can change other variables, whose former values a restarted node would otherwise get back.
-        let excluded: Set<String> = refused.union(replaced.joined()).union(current.unassignable + [Self.schedulerVariable])
+        let excluded: Set<String> = refused.union(replaced.joined()).union(
+            current.unassignable + [Self.schedulerVariable]
+        )
         var statements: [String] = all.filter { setting in
             !excluded.contains(setting.name) && current[setting.name].map { $0.value != setting.value } == true
         }.map { replacingSQL($0.name) }
         for (assignment, names) in zip(shared, replaced) {
             statements += names.filter { $0 != assignment.name }.map(Self.deletingSQL)
-            statements.append(assignment.isDefault ? Self.deletingSQL(name: assignment.name) : replacingSQL(assignment.name))
+            statements.append(
+                assignment.isDefault ? Self.deletingSQL(name: assignment.name) : replacingSQL(assignment.name)
+            )
         }
         return (all.isEmpty ? [Self.createTableSQL] : []) + ["START TRANSACTION"] + statements + ["COMMIT"]
     }
 
-    static func deletingSQL(name: String) -> String { "DELETE FROM ddbnode.settings WHERE name = \(Quoting.stringLiteral(name))" }
-
-    /// Returns the statements that store a value which no server has yet. Every node then applies it.
-    package static func storingSQL(name: String, value: String) -> [String] { [createTableSQL, replacingSQL(name: name, value: value)] }
-
-    package static func replacingSQL(name: String, value: String) -> String {
-        "REPLACE INTO ddbnode.settings SELECT \(Quoting.stringLiteral(name)), \(Quoting.stringLiteral(value)), COALESCE(MAX(sequence), 0) + 1 FROM ddbnode.settings"
+    static func deletingSQL(name: String) -> String {
+        "DELETE FROM ddbnode.settings WHERE name = \(Quoting.stringLiteral(name))"
     }
 
-    /// Returns the statements that take a server from `applied` to these settings. The event scheduler depends on the role, and is left out.
+    /// Returns the statements that store a value which no server has yet. Every node then applies it.
+    package static func storingSQL(name: String, value: String) -> [String] {
+        [createTableSQL, replacingSQL(name: name, value: value)]
+    }
+
+    package static func replacingSQL(name: String, value: String) -> String {
+        """
+        REPLACE INTO ddbnode.settings SELECT \(Quoting.stringLiteral(name)), \(Quoting.stringLiteral(value)), \
+        COALESCE(MAX(sequence), 0) + 1 FROM ddbnode.settings
+        """
+    }
+
+    /// Returns the statements that take a server from `applied` to these settings. The event scheduler depends on the
+    /// role, and is left out.
     ///
     /// - Parameters:
     ///   - reset: further variables that return to their option's value, unless they are set.
     ///   - again: the variables to set even if their values have not changed.
-    func applyingSQL(after applied: StoredGlobals, reset: [String], again: [String] = [], atStart: GlobalVariables) -> [(name: String, sql: String)] {
-        let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }.flatMap(DatabaseOption.names(affectedBy:))
-        let changed = removed.isEmpty ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
+    func applyingSQL(after applied: StoredGlobals, reset: [String], again: [String] = [], atStart: GlobalVariables)
+        -> [(name: String, sql: String)]
+    {
+        let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }.flatMap(
+            DatabaseOption.names(affectedBy:)
+        )
+        let changed =
+            removed.isEmpty
+            ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
         let values = removed.map { ($0, atStart[$0]?.value) } + changed.map { ($0.name, $0.value) }
         return values.compactMap { name, value in
             // Another version of MariaDB may lack the variable.
@@ -123,10 +147,13 @@ struct GlobalVariables {
     private var variables: [String: (value: String?, isNumeric: Bool)] = [:]
 
     init(rows: [[String?]]) {
-        for row in rows where row.count == 3 { variables[row[0] ?? ""] = (row[1], row[2]?.contains("INT") == true || row[2] == "DOUBLE") }
+        for row in rows where row.count == 3 {
+            variables[row[0] ?? ""] = (row[1], row[2]?.contains("INT") == true || row[2] == "DOUBLE")
+        }
     }
 
-    /// The variables whose current values no server accepts. Without a thread pool, the server cuts any size that it is given down to 0.
+    /// The variables whose current values no server accepts. Without a thread pool, the server cuts any size that it is
+    /// given down to 0.
     var unassignable: [String] { self["thread_pool_size"]?.value == "0" ? ["thread_pool_size"] : [] }
 
     subscript(name: String) -> (value: String?, isNumeric: Bool)? { variables[name] }

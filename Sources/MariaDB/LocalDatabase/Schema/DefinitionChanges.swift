@@ -1,8 +1,8 @@
 package import SchemaCatalog
 import Synchronization
 
-/// Numbers the parts of this database's definitions that may have changed, whatever the cause, so that the master can compare them. All
-/// loops share it.
+/// Numbers the parts of this database's definitions that may have changed, whatever the cause, so that the master can
+/// compare them. All loops share it.
 package final class DefinitionChanges: Sendable {
     private struct State {
         var run: UInt32 = .random(in: 0 ... .max)
@@ -50,7 +50,10 @@ package final class DefinitionChanges: Sendable {
             }
             guard cursor.number < state.lastNumber else { return ([], cursor) }
             let next: [(key: DefinitionScope, value: Int)] = Array(
-                state.numbers.filter { $0.value > cursor.number }.sorted { $0.value < $1.value }.prefix(Self.scopesPerAnswer))
+                state.numbers.filter { $0.value > cursor.number }.sorted { $0.value < $1.value }.prefix(
+                    Self.scopesPerAnswer
+                )
+            )
             return (next.map(\.key), DefinitionCursor(run: state.run, number: next.last?.value ?? state.lastNumber))
         }
     }
@@ -59,7 +62,8 @@ package final class DefinitionChanges: Sendable {
     package func hasChanged(_ scope: DefinitionScope, after cursor: DefinitionCursor) -> Bool {
         state.withLock { state in
             guard cursor.run == state.run, cursor.number >= state.forgottenNumber else { return true }
-            return cursor.number < state.lastNumber && state.numbers.contains { $0.value > cursor.number && $0.key.overlaps(scope) }
+            return cursor.number < state.lastNumber
+                && state.numbers.contains { $0.value > cursor.number && $0.key.overlaps(scope) }
         }
     }
 }

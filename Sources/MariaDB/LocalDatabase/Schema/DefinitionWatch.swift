@@ -6,10 +6,12 @@ package import NodeLogging
 import SchemaCatalog
 import SystemIO
 
-/// Records the changes of definitions that no log shows: those of failed statements, and those on the database's socket.
+/// Records the changes of definitions that no log shows: those of failed statements, and those on the database's
+/// socket.
 ///
-/// Each table has a definition file, and each database a directory, so the kernel names what has changed. Routines and events are rows of
-/// system tables, and the options of a database or a sequence change in place. For those, the server only counts statements.
+/// Each table has a definition file, and each database a directory, so the kernel names what has changed. Routines and
+/// events are rows of system tables, and the options of a database or a sequence change in place. For those, the server
+/// only counts statements.
 @LoopActor package final class DefinitionWatch {
     private static let countersSQL: String = "SHOW GLOBAL STATUS LIKE 'Com\\_%'"
     private static let kindsBySuffix: [String: DefinitionScope.Kind] = [".frm": .tables, ".TRG": .triggers]
@@ -54,7 +56,9 @@ import SystemIO
     ///
     /// - Parameter privilegeChangeCount: a number that changes with the grant tables.
     package func tick(privilegeChangeCount: Int) {
-        if exchange(&self.privilegeChangeCount, with: privilegeChangeCount) != privilegeChangeCount { changes.record([.accounts]) }
+        if exchange(&self.privilegeChangeCount, with: privilegeChangeCount) != privilegeChangeCount {
+            changes.record([.accounts])
+        }
         guard !isBusy else { return }
         isBusy = true
         Task {
@@ -74,7 +78,9 @@ import SystemIO
                 let watch: DirectoryWatch = try DirectoryWatch()
                 var names: [Int32: String] = [:]
                 if let id = try watch.add(directory) { names[id] = "" }
-                for name in try FileIO.entryNames(in: directory) { if let id = try watch.add("\(directory)/\(name)") { names[id] = name } }
+                for name in try FileIO.entryNames(in: directory) {
+                    if let id = try watch.add("\(directory)/\(name)") { names[id] = name }
+                }
                 return (watch, names)
             }
         } done: { [self] result in
@@ -84,7 +90,11 @@ import SystemIO
 
     private func reportUnwatched(_ error: SystemError) {
         log.warning(
-            "DDL that is in no log may stay unnoticed until the next verification; raise the kernel's fs.inotify limits", ["why": "\(error)"])
+            """
+            DDL that is in no log may stay unnoticed until the next verification; raise the kernel's fs.inotify limits
+            """,
+            ["why": "\(error)"]
+        )
     }
 
     private func recordChangedFiles() async {
@@ -104,13 +114,17 @@ import SystemIO
             }
         }
         for scope in encoded {
-            changes.record([DefinitionScope(scope.kind, database: await decoded(scope.database), name: await decoded(scope.name))])
+            changes.record([
+                DefinitionScope(scope.kind, database: await decoded(scope.database), name: await decoded(scope.name))
+            ])
         }
     }
 
     private func watchDatabase(_ name: String, with watch: DirectoryWatch) {
         directoryNames = directoryNames.filter { $0.value != name }
-        do throws(SystemError) { if let id = try watch.add("\(directory ?? "")/\(name)") { directoryNames[id] = name } } catch {
+        do throws(SystemError) {
+            if let id = try watch.add("\(directory ?? "")/\(name)") { directoryNames[id] = name }
+        } catch {
             reportUnwatched(error)
         }
     }
@@ -120,13 +134,16 @@ import SystemIO
         guard let fileName, fileName.contains("@") else { return fileName }
         // The server appends this to names that Windows reserves.
         let name: Substring = fileName.hasSuffix("@@@") ? fileName.dropLast(3) : fileName[...]
-        return try? await connection.result(of: "SELECT CONVERT(CONVERT(x'\(Digests.hex(Array(name.utf8)))' USING filename) USING utf8mb4)")
-            .firstField
+        return try? await connection.result(
+            of: "SELECT CONVERT(CONVERT(x'\(Digests.hex(Array(name.utf8)))' USING filename) USING utf8mb4)"
+        )
+        .firstField
     }
 
     // MARK: Counters
 
-    /// A statement is counted when it begins and logged when it ends, so the log gets one more check to name its object.
+    /// A statement is counted when it begins and logged when it ends, so the log gets one more check to name its
+    /// object.
     private func recordCountedStatements() async {
         guard let rows = try? await connection.result(of: Self.countersSQL).rows else { return }
         let unnamed: [DefinitionScope] = countedKinds.map { DefinitionScope($0) }.filter { scope in
@@ -134,7 +151,9 @@ import SystemIO
         }
         changes.record(unnamed)
         var counts: [DefinitionScope.Kind: Int] = [:]
-        for row in rows { if let kind = Self.kind(ofCounter: row[0] ?? "") { counts[kind, default: 0] += Int(row[1] ?? "") ?? 0 } }
+        for row in rows {
+            if let kind = Self.kind(ofCounter: row[0] ?? "") { counts[kind, default: 0] += Int(row[1] ?? "") ?? 0 }
+        }
         countedKinds = statementCounts.filter { counts[$0.key] != $0.value }.map(\.key)
         statementCounts = counts
         // The record of an unnamed change must not explain the next one.

@@ -4,7 +4,8 @@ package import EventLoop
 package import MariaDBConnector
 package import SchemaCatalog
 
-/// Reads the whole schema once for each run of the database, and from then on only the objects that DDL in the log names.
+/// Reads the whole schema once for each run of the database, and from then on only the objects that DDL in the log
+/// names.
 ///
 /// A slave does so too, so that it needs no scan when it becomes master.
 @LoopActor package final class SchemaReader {
@@ -40,7 +41,9 @@ package import SchemaCatalog
     /// A number that changes with each DDL statement.
     var changeCount: Int { shared.withIndex { $0.changeCount } }
     /// Whether the tables have been listed since the database started.
-    package var hasListedTables: Bool { failure == nil || shared.withIndex { $0.staleScopes[SchemaScope(.tables)] == nil } }
+    package var hasListedTables: Bool {
+        failure == nil || shared.withIndex { $0.staleScopes[SchemaScope(.tables)] == nil }
+    }
 
     private func awaitRequest() {
         shared.onNextRequest { [weak self] in
@@ -80,7 +83,9 @@ package import SchemaCatalog
     }
 
     /// On a master, all DDL up to this position has been passed to `invalidate`.
-    package func logWasRead(upTo position: Position) { if shared.recordLogSeen(upTo: position.sequence), !waiters.isEmpty { readNow() } }
+    package func logWasRead(upTo position: Position) {
+        if shared.recordLogSeen(upTo: position.sequence), !waiters.isEmpty { readNow() }
+    }
 
     package func willApply(_ changes: [(sequence: UInt64, scope: SchemaScope)]) {
         unapplied += changes
@@ -94,10 +99,14 @@ package import SchemaCatalog
         let applied: [SchemaScope] = unapplied.filter { $0.sequence <= position.sequence }.map(\.scope)
         let sequences: Set<SchemaScope> = Set(shared.objects(with: .sequence).map { .table($0.name) })
         invalidate(applied)
-        // The `DefinitionWatch` only counts the statements on routines and sequences, and would otherwise have all of them compared.
+        // The `DefinitionWatch` only counts the statements on routines and sequences, and would otherwise have all of
+        // them compared.
         let counted: [SchemaScope] = applied.filter { $0.kind == .routines || sequences.contains($0) }
         shared.definitionChanges.record(
-            counted.map { DefinitionScope($0.kind == .routines ? .routines : .tables, database: $0.database, name: $0.name) })
+            counted.map {
+                DefinitionScope($0.kind == .routines ? .routines : .tables, database: $0.database, name: $0.name)
+            }
+        )
         unapplied.removeAll { $0.sequence <= position.sequence }
     }
 
@@ -118,7 +127,8 @@ package import SchemaCatalog
         guard !isUp || !shared.isBehindLog else { return awaitLog() }
         loop.cancel(logTimer.take())
         isReading = true
-        let scopes: [(key: SchemaScope, value: Int)] = isUp ? shared.withIndex { $0.staleScopes }.sorted { $0.value < $1.value } : []
+        let scopes: [(key: SchemaScope, value: Int)] =
+            isUp ? shared.withIndex { $0.staleScopes }.sorted { $0.value < $1.value } : []
         let (served, changeCount): ([Completion], Int) = (exchange(&waiters, with: []), changeCount)
         read(scopes[...], error: nil) { [self] error in
             isReading = false
@@ -146,7 +156,11 @@ package import SchemaCatalog
         }
     }
 
-    private func read(_ scopes: ArraySlice<(key: SchemaScope, value: Int)>, error: DatabaseError?, done: @escaping (DatabaseError?) -> Void) {
+    private func read(
+        _ scopes: ArraySlice<(key: SchemaScope, value: Int)>,
+        error: DatabaseError?,
+        done: @escaping (DatabaseError?) -> Void
+    ) {
         guard let (scope, change) = scopes.first, error?.lostConnection != true else { return done(error) }
         let fail: (DatabaseError?) -> Void = { [self] in read(scopes.dropFirst(), error: $0 ?? error, done: done) }
         func store(unread: [SchemaScope] = [], _ build: @escaping @Sendable () -> [SchemaObject]) {
@@ -159,23 +173,35 @@ package import SchemaCatalog
             }
         }
         guard scope.kind == .tables else {
-            let failUnlessLocked: (DatabaseError) -> Void = { fail("\($0.number)" == Self.lockedErrorNumber ? nil : $0) }
-            return query([SchemaObject.routinesSQL(scope)], failUnlessLocked) { results, _ in store { SchemaObject.routines(results[0]) } }
+            let failUnlessLocked: (DatabaseError) -> Void = {
+                fail("\($0.number)" == Self.lockedErrorNumber ? nil : $0)
+            }
+            return query([SchemaObject.routinesSQL(scope)], failUnlessLocked) { results, _ in
+                store { SchemaObject.routines(results[0]) }
+            }
         }
         let listing: TableQuery = SchemaObject.tablesQuery(scope)
         query(listing.statements, fail) { [self] results, hasMissedTable in
             guard !hasMissedTable || scope.name == nil else { return fail(nil) }
             let tables: [TableDescription] = listing.tables(in: results)
-            let locked: [SchemaScope] = tables.filter { hasMissedTable && $0.hasRows && $0.engine.isEmpty }.map { .table($0.name) }
+            let locked: [SchemaScope] = tables.filter { hasMissedTable && $0.hasRows && $0.engine.isEmpty }.map {
+                .table($0.name)
+            }
             query(SchemaObject.definitionsSQL(scope, tables), fail) { results, hasMissedDefinition in
                 // A warning does not name its table.
-                store(unread: hasMissedDefinition && locked.isEmpty ? [scope] : locked) { SchemaObject.tables(tables, results) }
+                store(unread: hasMissedDefinition && locked.isEmpty ? [scope] : locked) {
+                    SchemaObject.tables(tables, results)
+                }
             }
         }
     }
 
     /// Calls `done` with the rows of each statement, and with whether one has skipped a locked table.
-    private func query(_ statements: [String], _ fail: @escaping (DatabaseError) -> Void, done: @escaping ([[[String?]]], Bool) -> Void) {
+    private func query(
+        _ statements: [String],
+        _ fail: @escaping (DatabaseError) -> Void,
+        done: @escaping ([[[String?]]], Bool) -> Void
+    ) {
         connection.queryInOrder(statements.flatMap { [$0, "SHOW WARNINGS"] }) { result in
             do throws(DatabaseError) {
                 let all: [[[String?]]] = try result.get()

@@ -6,7 +6,8 @@ import Synchronization
 package final class SharedSchema: Sendable {
     private struct State {
         var index: SchemaIndex = SchemaIndex()
-        /// The sequence numbers of a client's last DDL, and of the last transaction that the reader has seen in a master's log.
+        /// The sequence numbers of a client's last DDL, and of the last transaction that the reader has seen in a
+        /// master's log.
         var expectedSequence: UInt64 = 0, seenSequence: UInt64 = 0
         var hasFailed: Bool = false
         /// It is nil while a request is on its way.
@@ -34,23 +35,36 @@ package final class SharedSchema: Sendable {
     /// Whether a view may read session state. The text of a statement does not show that.
     package var mayHaveSessionView: Bool { !traits.isDisjoint(with: [.sessionView, .staleTable]) }
 
-    package func objects(with trait: SchemaTraits) -> [SchemaObject] { state.withLock { $0.index.objects(with: trait) } }
+    package func objects(with trait: SchemaTraits) -> [SchemaObject] {
+        state.withLock { $0.index.objects(with: trait) }
+    }
 
     /// Returns the sequences from which the text may draw, and whether there are certainly no others.
-    package func sequences(reachedBy text: Mentions, along path: SchemaIndex.Path = .all) -> (names: Set<ObjectName>, isComplete: Bool) {
+    package func sequences(reachedBy text: Mentions, along path: SchemaIndex.Path = .all) -> (
+        names: Set<ObjectName>, isComplete: Bool
+    ) {
         state.withLock { state in
-            let reach: SchemaIndex.Reach = state.index.reach(of: state.isBehindLog ? Mentions(inAnyDatabase: nil) : text, along: path)
+            let reach: SchemaIndex.Reach = state.index.reach(
+                of: state.isBehindLog ? Mentions(inAnyDatabase: nil) : text,
+                along: path
+            )
             return (state.index.sequences(in: reach), reach.isComplete && !state.isBehindLog)
         }
     }
 
-    /// Calls `done` with whether the text reaches an object with the trait, or with nil if the objects that it names cannot be read now.
+    /// Calls `done` with whether the text reaches an object with the trait, or with nil if the objects that it names
+    /// cannot be read now.
     package func check(
-        _ text: @autoclosure () -> Mentions, reaches trait: SchemaTraits, along path: SchemaIndex.Path, on loop: EventLoop,
+        _ text: @autoclosure () -> Mentions,
+        reaches trait: SchemaTraits,
+        along path: SchemaIndex.Path,
+        on loop: EventLoop,
         done: @escaping (Bool?) -> Void
     ) {
         guard !traits.isDisjoint(with: trait.union(.stale)) else { return done(false) }
-        awaitTraits(reachedBy: text(), along: path, millisecondsMax: Self.waitMsMax, on: loop) { done($0?.contains(trait)) }
+        awaitTraits(reachedBy: text(), along: path, millisecondsMax: Self.waitMsMax, on: loop) {
+            done($0?.contains(trait))
+        }
     }
 
     /// Returns the traits of the objects that the text reaches, or nil if one of them must be read first.
@@ -61,7 +75,11 @@ package final class SharedSchema: Sendable {
 
     /// Calls `done` with nil if the objects cannot be read in time.
     package func awaitTraits(
-        reachedBy text: Mentions, along path: SchemaIndex.Path, millisecondsMax: Int, on loop: EventLoop, done: @escaping (SchemaTraits?) -> Void
+        reachedBy text: Mentions,
+        along path: SchemaIndex.Path,
+        millisecondsMax: Int,
+        on loop: EventLoop,
+        done: @escaping (SchemaTraits?) -> Void
     ) {
         let deadlineMs: Int = EventLoop.nowMs() + millisecondsMax
         func attempt() {
@@ -73,7 +91,8 @@ package final class SharedSchema: Sendable {
         attempt()
     }
 
-    /// Call this before a client of a master learns that its DDL has run. Without a quorum to wait for, the log is read only later.
+    /// Call this before a client of a master learns that its DDL has run. Without a quorum to wait for, the log is read
+    /// only later.
     package func expectDDL(at sequence: UInt64) {
         update { $0.expectedSequence = max($0.expectedSequence, sequence) }
         if isBehindLog { requestReading() }
@@ -104,7 +123,10 @@ package final class SharedSchema: Sendable {
     private func update<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
         state.withLock { state in
             defer {
-                traitBits.store(state.index.traits.union(state.isBehindLog ? .stale : []).rawValue, ordering: .releasing)
+                traitBits.store(
+                    state.index.traits.union(state.isBehindLog ? .stale : []).rawValue,
+                    ordering: .releasing
+                )
                 updateCount.wrappingAdd(1, ordering: .releasing)
             }
             return body(&state)

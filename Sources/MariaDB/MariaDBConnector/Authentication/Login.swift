@@ -29,9 +29,13 @@ final class Login: DescriptorWatcher {
     private var socketWatch: WatchID?
     private var isSuspended = false
 
-    /// `target` must name a socket or a numeric address. `done` is called once, possibly before `start()` returns, unless `cancel()` comes
-    /// first.
-    init?(_ loop: EventLoop, _ target: DatabaseTarget, done: @escaping (Result<AuthenticatedSocket, DatabaseError>) -> Void) {
+    /// `target` must name a socket or a numeric address. `done` is called once, possibly before `start()` returns,
+    /// unless `cancel()` comes first.
+    init?(
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        done: @escaping (Result<AuthenticatedSocket, DatabaseError>) -> Void
+    ) {
         guard let mysql = mysql_init(nil) else { return nil }
         self.loop = loop
         self.mysql = mysql
@@ -56,7 +60,9 @@ final class Login: DescriptorWatcher {
             | (target.account.options.countsFoundRows ? UInt(CLIENT_FOUND_ROWS) : 0)
         // Set as an option because libmariadb ignores this capability in the caller's flags.
         mysql.pointee.options.client_flag |= StatementReply.deprecateEOFCapability
-        if let header = target.proxyHeader { _ = header.withUnsafeBytes { ddb_option_proxy_header(mysql, $0.baseAddress, $0.count) } }
+        if let header = target.proxyHeader {
+            _ = header.withUnsafeBytes { ddb_option_proxy_header(mysql, $0.baseAddress, $0.count) }
+        }
         connectResult.initialize(to: nil)
     }
 
@@ -72,8 +78,17 @@ final class Login: DescriptorWatcher {
         }
         handleConnectStatus(
             mysql_real_connect_start(
-                connectResult, mysql, connectStrings.host, connectStrings.user, connectStrings.password, nil, UInt32(port), connectStrings.socket,
-                clientFlags))
+                connectResult,
+                mysql,
+                connectStrings.host,
+                connectStrings.user,
+                connectStrings.password,
+                nil,
+                UInt32(port),
+                connectStrings.socket,
+                clientFlags
+            )
+        )
     }
 
     func handleReadiness(_ ready: Readiness) {
@@ -91,7 +106,11 @@ final class Login: DescriptorWatcher {
         guard isSuspended else { return handleConnectResult() }
         descriptor = mysql_get_socket(mysql)
         // If the socket cannot be watched, the login never continues, and the caller's timeout ends it.
-        socketWatch = try? loop.watch(descriptor, for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable], self)
+        socketWatch = try? loop.watch(
+            descriptor,
+            for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable],
+            self
+        )
     }
 
     private func unwatch() {
@@ -117,16 +136,22 @@ final class Login: DescriptorWatcher {
         done?(login)
     }
 
-    /// Takes the socket from libmariadb and substitutes an unconnected one, so that the COM_QUIT from `mysql_close` does not end the
-    /// session.
+    /// Takes the socket from libmariadb and substitutes an unconnected one, so that the COM_QUIT from `mysql_close`
+    /// does not end the session.
     private func takeOverSocket() -> Result<AuthenticatedSocket, DatabaseError> {
-        guard mysql.pointee.server_capabilities & StatementReply.deprecateEOFCapability != 0 else { return .failure(.serverTooOld) }
+        guard mysql.pointee.server_capabilities & StatementReply.deprecateEOFCapability != 0 else {
+            return .failure(.serverTooOld)
+        }
         guard mysql_get_ssl_cipher(mysql) == nil else { return .failure(.tlsRequired) }
         let theirs = mysql_get_socket(mysql)
         let ours = fcntl(theirs, F_DUPFD_CLOEXEC, 3)
         let dead = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard ours >= 0, dead >= 0, dup2(dead, theirs) >= 0 else {
-            let error = DatabaseError(number: UInt32(CR_SOCKET_CREATE_ERROR), state: "HY000", message: Array(SystemError("dup").description.utf8))
+            let error = DatabaseError(
+                number: UInt32(CR_SOCKET_CREATE_ERROR),
+                state: "HY000",
+                message: Array(SystemError("dup").description.utf8)
+            )
             if ours >= 0 { close(ours) }
             if dead >= 0 { close(dead) }
             return .failure(error)
@@ -134,8 +159,12 @@ final class Login: DescriptorWatcher {
         close(dead)
         return .success(
             AuthenticatedSocket(
-                connection: Connection(ours), connectionID: mysql_thread_id(mysql), serverVersion: String(cString: mysql_get_server_info(mysql)),
-                status: ServerStatus(rawValue: UInt16(truncatingIfNeeded: mysql.pointee.server_status))))
+                connection: Connection(ours),
+                connectionID: mysql_thread_id(mysql),
+                serverVersion: String(cString: mysql_get_server_info(mysql)),
+                status: ServerStatus(rawValue: UInt16(truncatingIfNeeded: mysql.pointee.server_status))
+            )
+        )
     }
 
     /// Aborts the login without calling `done`.

@@ -3,9 +3,11 @@ import Digests
 /// A client that answers the server's authentication challenges itself, so that the node never sees its password.
 package protocol LoginRelay: AnyObject {
     var connectionAttributes: [UInt8] { get }
-    /// The client's response to the current or previous salt that the node sent. Nil if the client did not use `mysql_native_password`.
+    /// The client's response to the current or previous salt that the node sent. Nil if the client did not use
+    /// `mysql_native_password`.
     var nativePasswordResponse: NativePasswordResponse? { get }
-    /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials apply to it too.
+    /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials
+    /// apply to it too.
     var isNodeSystemUser: Bool { get }
     /// The event loop time at which the pending challenge was sent, or nil if no response is pending.
     var challengeSentMs: Int? { get }
@@ -28,7 +30,9 @@ package struct NativePasswordResponse {
     /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.
     package func passwordHash(by hashes: [[UInt8]]) -> [UInt8]? {
         for salt in salts {
-            for hash in hashes { if let found = NativePassword.recoverPasswordSHA1(answer, salt: salt, hash: hash) { return found } }
+            for hash in hashes {
+                if let found = NativePassword.recoverPasswordSHA1(answer, salt: salt, hash: hash) { return found }
+            }
         }
         return nil
     }
@@ -43,23 +47,27 @@ package enum NativePassword {
         once.isEmpty ? [] : zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
     }
 
-    /// Recovers the SHA-1 of the password from a client's response and the server's stored hash. Returns nil if they do not match.
+    /// Recovers the SHA-1 of the password from a client's response and the server's stored hash. Returns nil if they do
+    /// not match.
     static func recoverPasswordSHA1(_ answer: [UInt8], salt: [UInt8], hash: [UInt8]) -> [UInt8]? {
         guard answer.count == hash.count else { return nil }
         let once = zip(answer, Digests.sha1(salt + hash)).map { $0 ^ $1 }
         return Digests.constantTimeEquals(Digests.sha1(once), hash) ? once : nil
     }
 
-    /// The stored credential of an `ed25519` or `parsec` account, in the binary form that its client derives from the password.
+    /// The stored credential of an `ed25519` or `parsec` account, in the binary form that its client derives from the
+    /// password.
     static func publicKey(in definition: String, plugin: String?) -> [UInt8]? {
         let isParsec = plugin == "parsec"
-        guard let start = definition.firstRange(of: isParsec ? "parsec USING '" : "ed25519 USING '")?.upperBound else { return nil }
+        guard let start = definition.firstRange(of: isParsec ? "parsec USING '" : "ed25519 USING '")?.upperBound else {
+            return nil
+        }
         let stored = definition[start...].prefix { $0 != "'" }
         guard isParsec else { return Digests.decodedBase64(stored) }
         // The text is `P<iteration factor>:<salt>:<key>`; the binary form has the factor as one byte.
         let parts = stored.split(separator: ":")
-        guard parts.count == 3, let factor = UInt8(parts[0].dropFirst(), radix: 36), let salt = Digests.decodedBase64(parts[1]),
-            let key = Digests.decodedBase64(parts[2])
+        guard parts.count == 3, let factor = UInt8(parts[0].dropFirst(), radix: 36),
+            let salt = Digests.decodedBase64(parts[1]), let key = Digests.decodedBase64(parts[2])
         else { return nil }
         return [UInt8(ascii: "P"), factor] + salt + key
     }

@@ -4,11 +4,13 @@ import Glibc
 import MySQLProtocol
 import SystemIO
 
-/// Performs one login without libmariadb, for a client that answers the challenges itself or an account known only by its password hash.
+/// Performs one login without libmariadb, for a client that answers the challenges itself or an account known only by
+/// its password hash.
 final class PacketLogin: ChannelHandler {
     private static let capabilities: Capabilities = [
-        .longFlag, .protocol41, .transactions, .secureConnection, .multiResults, .preparedMultiResults, .pluginAuth, .connectAttributes,
-        .lengthEncodedAuth, .expiredPasswords, .sessionTracking, .deprecateEOF, .progress, .bulkOperations, .extendedMetadata, .cachedMetadata,
+        .longFlag, .protocol41, .transactions, .secureConnection, .multiResults, .preparedMultiResults, .pluginAuth,
+        .connectAttributes, .lengthEncodedAuth, .expiredPasswords, .sessionTracking, .deprecateEOF, .progress,
+        .bulkOperations, .extendedMetadata, .cachedMetadata,
     ]
 
     private let loop: EventLoop
@@ -25,7 +27,10 @@ final class PacketLogin: ChannelHandler {
 
     /// `done` is called once, possibly before `start()` returns, unless `cancel()` comes first.
     init(
-        _ loop: EventLoop, _ target: DatabaseTarget, _ relay: (any LoginRelay)?, done: @escaping (Result<AuthenticatedSocket, DatabaseError>) -> Void
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        _ relay: (any LoginRelay)?,
+        done: @escaping (Result<AuthenticatedSocket, DatabaseError>) -> Void
     ) {
         self.loop = loop
         self.target = target
@@ -47,9 +52,13 @@ final class PacketLogin: ChannelHandler {
     func start() {
         switch target.endpoint {
         case .socket(let path):
-            do throws(SystemError) { startChannel(try LocalSocket.connect(path)) } catch { finish(.failure(.unreachable(path, error.reason))) }
+            do throws(SystemError) { startChannel(try LocalSocket.connect(path)) } catch {
+                finish(.failure(.unreachable(path, error.reason)))
+            }
         case .tcp(let host, let port):
-            dialer = Dialer(loop, for: self, host: host, port: port, .current, timeoutMs: target.connectTimeoutMs) { this, result in
+            dialer = Dialer(loop, for: self, host: host, port: port, .current, timeoutMs: target.connectTimeoutMs) {
+                this,
+                result in
                 this.dialer = nil
                 switch result {
                 case .success(let descriptor): this.startChannel(descriptor)
@@ -61,7 +70,9 @@ final class PacketLogin: ChannelHandler {
 
     private func startChannel(_ descriptor: Int32) {
         let channel = Channel(loop, descriptor)
-        do throws(SystemError) { try channel.start(self) } catch { return finish(.failure(.socketWatchFailed(error.description))) }
+        do throws(SystemError) { try channel.start(self) } catch {
+            return finish(.failure(.socketWatchFailed(error.description)))
+        }
         self.channel = channel
     }
 
@@ -70,7 +81,9 @@ final class PacketLogin: ChannelHandler {
     func received(_ bytes: UnsafeRawBufferPointer) {
         packets.append(bytes)
         do throws(PacketError) {
-            while done != nil, let action = try packets.next({ exchange.received($0, sequence: $1) }) { perform(action) }
+            while done != nil, let action = try packets.next({ exchange.received($0, sequence: $1) }) {
+                perform(action)
+            }
         } catch {
             finish(.failure(.malformedReply))
         }
@@ -87,23 +100,34 @@ final class PacketLogin: ChannelHandler {
         }
     }
 
-    /// The PROXY header goes in one write with the answer. The server may refuse the header's address and close the connection, and a later
-    /// write would then fail before the refusal is read.
+    /// The PROXY header goes in one write with the answer. The server may refuse the header's address and close the
+    /// connection, and a later write would then fail before the refusal is read.
     private func answerGreeting(_ bytes: [UInt8]) { channel?.write((target.proxyHeader ?? []) + bytes) }
 
     private func startTLS(after tlsRequest: [UInt8], _ bytes: [UInt8]) {
-        guard let agreement = target.account.negotiatedTLS, let secure = target.tlsTransportFactory else { return finish(.failure(.malformedReply)) }
+        guard let agreement = target.account.negotiatedTLS, let secure = target.tlsTransportFactory else {
+            return finish(.failure(.malformedReply))
+        }
         answerGreeting(tlsRequest)
-        do throws(TransportError) { channel?.startTLS(by: try secure(agreement)) } catch { return finish(.failure(.tlsFailed("\(error)"))) }
+        do throws(TransportError) { channel?.startTLS(by: try secure(agreement)) } catch {
+            return finish(.failure(.tlsFailed("\(error)")))
+        }
         channel?.write(bytes)
     }
 
     private func answerChallenge(_ question: [UInt8]) {
         let wanted = question.withUnsafeBytes { AuthSwitch(payload: $0) }
         // An account with two passwords repeats its challenge, but some drivers answer only one.
-        if isRelayed, question == answeredChallenge { return channel?.write(exchange.frameAuthResponse(relayedExchange.clientResponse)) ?? () }
+        if isRelayed, question == answeredChallenge {
+            return channel?.write(exchange.frameAuthResponse(relayedExchange.clientResponse)) ?? ()
+        }
         answeredChallenge = wanted?.plugin == NativePassword.plugin ? question : nil
-        if let wanted { relayedExchange = RelayedExchange(plugin: wanted.plugin, salt: Array(wanted.data.prefix(Greeting.saltBytes))) }
+        if let wanted {
+            relayedExchange = RelayedExchange(
+                plugin: wanted.plugin,
+                salt: Array(wanted.data.prefix(Greeting.saltBytes))
+            )
+        }
         guard !isRelayed else {
             guard let relay else { return finish(.failure(.clientGone)) }
             return relay.forwardChallenge(question) { [weak self] answer in
@@ -113,17 +137,29 @@ final class PacketLogin: ChannelHandler {
                 self.channel?.write(self.exchange.frameAuthResponse(answer))
             }
         }
-        guard wanted?.plugin == NativePassword.plugin, let once = target.account.passwordHash else { return finish(.failure(.cannotRepeatLogin)) }
+        guard wanted?.plugin == NativePassword.plugin, let once = target.account.passwordHash else {
+            return finish(.failure(.cannotRepeatLogin))
+        }
         channel?.write(exchange.frameAuthResponse(NativePassword.challengeResponse(once, salt: relayedExchange.salt)))
     }
 
     private func finishAcceptedLogin(_ status: ServerStatus) {
-        guard let greeting = exchange.greeting, greeting.capabilities.contains(.deprecateEOF) else { return finish(.failure(.serverTooOld)) }
+        guard let greeting = exchange.greeting, greeting.capabilities.contains(.deprecateEOF) else {
+            return finish(.failure(.serverTooOld))
+        }
         guard let connection = channel?.detachConnection() else { return finish(.failure(.connectionLost)) }
         channel = nil
         let version = greeting.version.hasPrefix("5.5.5-") ? String(greeting.version.dropFirst(6)) : greeting.version
         finish(
-            .success(AuthenticatedSocket(connection: connection, connectionID: UInt(greeting.connectionID), serverVersion: version, status: status)))
+            .success(
+                AuthenticatedSocket(
+                    connection: connection,
+                    connectionID: UInt(greeting.connectionID),
+                    serverVersion: version,
+                    status: status
+                )
+            )
+        )
     }
 
     func outputDrained() {}

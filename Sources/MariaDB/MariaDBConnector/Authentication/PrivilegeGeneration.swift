@@ -1,6 +1,7 @@
 import Synchronization
 
-/// Counts privilege changes, and says which accounts they concern. No loop reuses a connection that was opened before the latest change.
+/// Counts privilege changes, and says which accounts they concern. No loop reuses a connection that was opened before
+/// the latest change.
 package final class PrivilegeGeneration: Sendable {
     private let counter: Atomic<UInt64> = Atomic(0)
     private let accounts: Mutex<[String: WatchedAccount]> = Mutex([:])

@@ -38,15 +38,24 @@ package final class BinlogReader: ChannelHandler {
     ///
     /// - Parameters:
     ///   - serverID: must be unique among this database's readers.
-    ///   - semiSync: makes commits wait for `acknowledge`, if the server is configured for it. `wantsAck` marks the events that they wait for.
-    ///   - pauseSecondsMax: the server ends a dump that is paused for longer. Without it, the server's `net_write_timeout` applies.
+    ///   - semiSync: makes commits wait for `acknowledge`, if the server is configured for it. `wantsAck` marks the
+    ///     events that they wait for.
+    ///   - pauseSecondsMax: the server ends a dump that is paused for longer. Without it, the server's
+    ///     `net_write_timeout` applies.
     ///   - event: receives each event, which is valid only during the call. Returns false to pause until `resume()`.
-    ///   - more: if set, receives the rest of a large event, and `event` receives only its start (at least some ten thousand bytes).
+    ///   - more: if set, receives the rest of a large event, and `event` receives only its start (at least some ten
+    ///     thousand bytes).
     ///   - ended: called once, unless `close()` comes first.
     package init(
-        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, semiSync: Bool = false, pauseSecondsMax: Int? = nil,
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        after position: Position,
+        serverID: UInt32,
+        semiSync: Bool = false,
+        pauseSecondsMax: Int? = nil,
         event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
-        more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil, ended: @escaping (BinlogReaderEnd) -> Void
+        more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil,
+        ended: @escaping (BinlogReaderEnd) -> Void
     ) {
         self.loop = loop
         self.onEventContinuation = more
@@ -55,7 +64,10 @@ package final class BinlogReader: ChannelHandler {
         dump = BinlogDump(serverID: serverID, semiSync: semiSync)
         var target = target
         target.setupStatements += BinlogDump.setupStatements(
-            after: position.gtid.map { [$0] } ?? [], semiSync: semiSync, heartbeatNanoseconds: Self.heartbeatNanoseconds)
+            after: position.gtid.map { [$0] } ?? [],
+            semiSync: semiSync,
+            heartbeatNanoseconds: Self.heartbeatNanoseconds
+        )
         if let pauseSecondsMax { target.setupStatements.append("SET SESSION net_write_timeout=\(pauseSecondsMax)") }
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { $0.handleConnectResult($1) }
     }
@@ -89,7 +101,11 @@ package final class BinlogReader: ChannelHandler {
     private func processNextPacket() throws(PacketError) -> Bool {
         guard let onEventContinuation else { return try packets.next { payload, _ in self.process(payload) } != nil }
         let took: Void? = try packets.nextChunk(wholeBytesMax: Self.unsplitEventBytesMax) { piece in
-            if piece.isFirst { self.process(piece.bytes) } else if !onEventContinuation(piece.bytes, piece.isLast) { self.pause() }
+            if piece.isFirst {
+                self.process(piece.bytes)
+            } else if !onEventContinuation(piece.bytes, piece.isLast) {
+                self.pause()
+            }
         }
         return took != nil
     }
@@ -110,14 +126,19 @@ package final class BinlogReader: ChannelHandler {
         case .failed(let error):
             let message = "\(error.code) \(error.message)"
             // Other read failures use this code too. The two messages about a missing position both mention the GTID.
-            end(error.code == Self.binlogReadErrorCode && error.message.contains("GTID") ? .positionGone(message) : .refused(message))
+            end(
+                error.code == Self.binlogReadErrorCode && error.message.contains("GTID")
+                    ? .positionGone(message) : .refused(message)
+            )
         case .ended: end(.lost("the database ended the dump"))
         case .disconnect: end(.lost("the database sent a malformed binlog stream"))
         }
     }
 
     /// Sends a semi-sync acknowledgement, which releases the commits up to these binlog coordinates.
-    package func acknowledge(_ place: BinlogCoordinates) { channel?.write(BinlogDump.ack(file: place.file, position: place.offset)) }
+    package func acknowledge(_ place: BinlogCoordinates) {
+        channel?.write(BinlogDump.ack(file: place.file, position: place.offset))
+    }
 
     /// Stops delivering events until `resume()`.
     package func pause() {

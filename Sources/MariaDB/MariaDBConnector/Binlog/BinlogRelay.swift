@@ -13,7 +13,8 @@ package protocol BinlogRelayOwner: AnyObject {
     func relayEnded(_ error: DatabaseError?)
 }
 
-/// Relays a database's binlog to an external replica, using the replica's own dump request. Packets are forwarded unmodified.
+/// Relays a database's binlog to an external replica, using the replica's own dump request. Packets are forwarded
+/// unmodified.
 package final class BinlogRelay: ChannelHandler {
     private static let unsplitPacketBytesMax = 64 << 10
 
@@ -34,9 +35,14 @@ package final class BinlogRelay: ChannelHandler {
 
     /// - Parameters:
     ///   - target: uses the replica's own account, so the database checks its privileges.
-    ///   - registration, dump: the replica's commands as complete payloads. A client that only reads the binlog sends no registration.
+    ///   - registration, dump: the replica's commands as complete payloads. A client that only reads the binlog sends
+    ///     no registration.
     package init(
-        _ loop: EventLoop, _ target: DatabaseTarget, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8],
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        _ variables: ReplicaVariables,
+        registration: [UInt8]?,
+        dump: [UInt8],
         for owner: any BinlogRelayOwner
     ) {
         self.dumpCommand = dump
@@ -66,7 +72,9 @@ package final class BinlogRelay: ChannelHandler {
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, channel != nil, try packets.nextChunk(wholeBytesMax: Self.unsplitPacketBytesMax, { process($0) }) != nil {}
+            while !isPaused, channel != nil,
+                try packets.nextChunk(wholeBytesMax: Self.unsplitPacketBytesMax, { process($0) }) != nil
+            {}
         } catch {
             end(.malformedReply)
         }
@@ -89,7 +97,8 @@ package final class BinlogRelay: ChannelHandler {
                 return
             case .neutralize: isDroppingEvent = false
             case .hold:
-                // Hold back the annotation event, which carries the statement's text. One that arrives in several pieces is forwarded at once.
+                // Hold back the annotation event, which carries the statement's text. One that arrives in several
+                // pieces is forwarded at once.
                 isDroppingEvent = false
                 if piece.isLast { return heldAnnotation = [UInt8](piece.bytes) }
             }
@@ -104,7 +113,10 @@ package final class BinlogRelay: ChannelHandler {
 
     /// Forwards a complete payload that was held back.
     private func forward(_ event: [UInt8]) -> Bool {
-        event.withUnsafeBytes { owner?.receiveRelayedChunk(PayloadChunk(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true)) ?? false }
+        event.withUnsafeBytes {
+            owner?.receiveRelayedChunk(PayloadChunk(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true))
+                ?? false
+        }
     }
 
     private func handleRegistrationReply(_ payload: UnsafeRawBufferPointer) {

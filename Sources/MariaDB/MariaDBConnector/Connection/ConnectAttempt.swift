@@ -2,10 +2,13 @@ package import EventLoop
 import SystemIO
 
 extension MariaDBConnection {
-    /// Connects, logs in and runs the target's setup. `done` is called once, possibly before this returns, and must retain the connection.
+    /// Connects, logs in and runs the target's setup. `done` is called once, possibly before this returns, and must
+    /// retain the connection.
     @discardableResult
     package static func open(
-        _ loop: EventLoop, _ target: DatabaseTarget, relay: (any LoginRelay)? = nil,
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        relay: (any LoginRelay)? = nil,
         done: @escaping (Result<MariaDBConnection, DatabaseError>) -> Void
     ) -> ConnectAttempt {
         let opening = ConnectAttempt(loop, target, relay, done)
@@ -13,10 +16,13 @@ extension MariaDBConnection {
         return opening
     }
 
-    /// Opens a connection for a weakly held owner. If the owner is gone by then, the connection is closed and `done` is not called.
+    /// Opens a connection for a weakly held owner. If the owner is gone by then, the connection is closed and `done` is
+    /// not called.
     @discardableResult
     package static func open<Owner: AnyObject>(
-        _ loop: EventLoop, _ target: DatabaseTarget, for owner: Owner,
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        for owner: Owner,
         done: @escaping (Owner, Result<MariaDBConnection, DatabaseError>) -> Void
     ) -> ConnectAttempt {
         open(loop, target) { [weak owner] result in
@@ -25,7 +31,8 @@ extension MariaDBConnection {
         }
     }
 
-    /// Transfers the channel to another handler, such as a binlog reader. This connection can run no statements afterwards.
+    /// Transfers the channel to another handler, such as a binlog reader. This connection can run no statements
+    /// afterwards.
     func handOver(to handler: any ChannelHandler) -> Channel {
         precondition(isIdle, "a connection is handed over between statements")
         channel.replaceHandler(to: handler)
@@ -33,7 +40,8 @@ extension MariaDBConnection {
     }
 }
 
-/// A connection attempt: resolves the host name, tries each address, logs in and runs the setup, all within the target's connect timeout.
+/// A connection attempt: resolves the host name, tries each address, logs in and runs the setup, all within the
+/// target's connect timeout.
 package final class ConnectAttempt {
     private let loop: EventLoop
     private let target: DatabaseTarget
@@ -46,7 +54,10 @@ package final class ConnectAttempt {
     private var connection: MariaDBConnection?
 
     fileprivate init(
-        _ loop: EventLoop, _ target: DatabaseTarget, _ relay: (any LoginRelay)?, _ done: @escaping (Result<MariaDBConnection, DatabaseError>) -> Void
+        _ loop: EventLoop,
+        _ target: DatabaseTarget,
+        _ relay: (any LoginRelay)?,
+        _ done: @escaping (Result<MariaDBConnection, DatabaseError>) -> Void
     ) {
         self.relay = relay
         self.loop = loop
@@ -80,7 +91,9 @@ package final class ConnectAttempt {
             switch result {
             case .failure(let error):
                 // Try the next address only if this one was unreachable, not if the server refused the login.
-                if error.number == DatabaseError.cannotConnectCode, endpoints.count > 1 { return self.logIn(endpoints.dropFirst()) }
+                if error.number == DatabaseError.cannotConnectCode, endpoints.count > 1 {
+                    return self.logIn(endpoints.dropFirst())
+                }
                 self.finish(.failure(error))
             case .success(let login): self.makeConnection(login)
             }
@@ -115,10 +128,17 @@ package final class ConnectAttempt {
                 }
                 // The setup of a reused connection would count toward an hourly limit.
                 connection.query("SHOW CREATE USER") { [weak connection] in
-                    if (try? $0.get())?.firstField?.contains(#/\sMAX_[A-Z]+_PER_HOUR \d+[^']*$/#) == true { connection?.isReusable = false }
+                    if (try? $0.get())?.firstField?.contains(#/\sMAX_[A-Z]+_PER_HOUR \d+[^']*$/#) == true {
+                        connection?.isReusable = false
+                    }
                 }
                 // Without such a limit there is no row, so FOUND_ROWS() stays 0.
-                connection.query("SELECT @@max_statement_time FROM DUAL WHERE @@max_statement_time <> @@GLOBAL.max_statement_time LIMIT 1") {
+                connection.query(
+                    """
+                    SELECT @@max_statement_time FROM DUAL WHERE @@max_statement_time <> @@GLOBAL.max_statement_time \
+                    LIMIT 1
+                    """
+                ) {
                     [weak connection] in
                     connection?.login.statementSecondsMax = (try? $0.get())?.firstField.flatMap(Double.init)
                 }

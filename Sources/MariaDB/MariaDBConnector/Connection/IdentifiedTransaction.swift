@@ -1,7 +1,8 @@
 package import ClusterModel
 import Synchronization
 
-/// A transaction with a client-assigned ID, tracked from when the ID is stored until the transaction ends. Shared by all event loops.
+/// A transaction with a client-assigned ID, tracked from when the ID is stored until the transaction ends. Shared by
+/// all event loops.
 package final class IdentifiedTransaction: Sendable {
     package let id: TransactionID
     package let connectionID: UInt

@@ -37,7 +37,8 @@ package struct LoginFacts {
     }
 }
 
-/// An account's `MAX_USER_CONNECTIONS`, or the server's `max_user_connections`. A parked session has no connection, so a node counts the sessions itself.
+/// An account's `MAX_USER_CONNECTIONS`, or the server's `max_user_connections`. A parked session has no connection, so
+/// a node counts the sessions itself.
 package struct ConnectionLimit: Sendable {
     /// The form is `user@host`.
     package let account: String

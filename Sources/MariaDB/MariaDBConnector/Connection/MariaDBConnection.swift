@@ -3,7 +3,8 @@ package import EventLoop
 package import MySQLProtocol
 import SystemIO
 
-/// A connection to MariaDB on an event loop. After login, the node reads and writes the protocol's packets itself, without libmariadb.
+/// A connection to MariaDB on an event loop. After login, the node reads and writes the protocol's packets itself,
+/// without libmariadb.
 ///
 /// Requests can be pipelined. The server replies to them in order.
 package final class MariaDBConnection: ChannelHandler {
@@ -22,7 +23,8 @@ package final class MariaDBConnection: ChannelHandler {
     private var bufferedPayload: [UInt8] = []
     private var requests: RequestQueue = RequestQueue()
     var statementCache = PreparedStatementCache()
-    /// The status flags of the last reply. They remain after the connection closes, so they show whether a transaction was lost.
+    /// The status flags of the last reply. They remain after the connection closes, so they show whether a transaction
+    /// was lost.
     package private(set) var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
@@ -78,20 +80,31 @@ package final class MariaDBConnection: ChannelHandler {
     /// Sends COM_PING, and ignores its reply.
     package func ping() { send(Command.ping, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { _ in }) }
 
-    /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database, the role and `FOUND_ROWS()` stay.
+    /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database, the role and
+    /// `FOUND_ROWS()` stay.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         forgetSession(keepsDatabase: true)
         let first: OnceCallback = OnceCallback(done)
-        send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.call($0) } })
-        run((login.statementSecondsMax.map { ["SET SESSION max_statement_time=\($0)"] } ?? []) + target.allSetupStatements, first)
+        send(
+            Command.reset,
+            UnsafeRawBufferPointer(start: nil, count: 0),
+            CollectedRows { if case .failure = $0 { first.call($0) } }
+        )
+        run(
+            (login.statementSecondsMax.map { ["SET SESSION max_statement_time=\($0)"] } ?? [])
+                + target.allSetupStatements,
+            first
+        )
     }
 
-    /// Makes the connection equal to a new one, by COM_CHANGE_USER. Unlike a reset, that also leaves the default database.
+    /// Makes the connection equal to a new one, by COM_CHANGE_USER. Unlike a reset, that also leaves the default
+    /// database.
     func logInAgain(done: @escaping (_ isLikeNew: Bool) -> Void) {
         forgetSession(keepsDatabase: false)
         let loggedIn: CollectedRows = CollectedRows { [self] result in
             guard case .success = result else { return done(false) }
-            // The server keeps the profiles, the name of a role, and FOUND_ROWS(). A query without a row sets that to 0.
+            // The server keeps the profiles, the name of a role, and FOUND_ROWS(). A query without a row sets that to
+            // 0.
             var hasNoProfiles: Bool = false
             query("SHOW PROFILES") { hasNoProfiles = (try? $0.get())?.rows.isEmpty == true }
             let role: String = login.role.map { SQLText.hexLiteral(Array($0.utf8), in: "binary") } ?? "NULL"
@@ -99,7 +112,10 @@ package final class MariaDBConnection: ChannelHandler {
             query("SELECT 1 FROM DUAL WHERE NOT (CAST(CURRENT_ROLE() AS BINARY) <=> \(role)) LIMIT 1") {
                 hasFirstRole = (try? $0.get())?.rows.isEmpty == true
             }
-            run(target.allSetupStatements, OnceCallback { done(hasNoProfiles && hasFirstRole && (try? $0.get()) != nil) })
+            run(
+                target.allSetupStatements,
+                OnceCallback { done(hasNoProfiles && hasFirstRole && (try? $0.get()) != nil) }
+            )
         }
         send(Command.changeUser, LoginExchange.changeUserPayload(user: target.account.user), .changeUser, loggedIn)
     }
@@ -121,7 +137,10 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func answer(_ challenge: AuthSwitch) {
         guard challenge.plugin == NativePassword.plugin else { return closeWithError(.cannotRepeatLogin) }
-        let response: [UInt8] = NativePassword.challengeResponse(target.account.passwordSHA1, salt: Array(challenge.data.prefix(Greeting.saltBytes)))
+        let response: [UInt8] = NativePassword.challengeResponse(
+            target.account.passwordSHA1,
+            salt: Array(challenge.data.prefix(Greeting.saltBytes))
+        )
         channel.write(PacketWriter.framed(response, sequence: 2))
     }
 
@@ -134,12 +153,20 @@ package final class MariaDBConnection: ChannelHandler {
     /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
     ///
     /// - Parameter statementID: precedes the payload, if it is given.
-    func send(_ command: UInt8, statementID: UInt32? = nil, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
+    func send(
+        _ command: UInt8,
+        statementID: UInt32? = nil,
+        _ payload: [UInt8],
+        _ kind: RequestKind,
+        _ sink: any ResultSink<DatabaseError>
+    ) {
         guard isOpen else { return sink.failed(.closed) }
         requests.append(RequestQueue.Request(sink: sink, streamOffset: channel.totalBytesWritten, kind: kind))
         if inFlightCount == 1 { expectNextReply() }
         channel.write { output in
-            payload.withUnsafeBytes { PacketWriter.frame(command: command, statementID: statementID, $0, into: &output) }
+            payload.withUnsafeBytes {
+                PacketWriter.frame(command: command, statementID: statementID, $0, into: &output)
+            }
         }
     }
 
@@ -163,16 +190,20 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// Runs a small internal statement and returns its rows as text, up to `CollectedRows.bytesMax`.
-    package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
+    package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        query(Array(sql.utf8), done: done)
+    }
 
     package func query(_ sql: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         execute(sql, CollectedRows(done))
     }
 
-    /// Enters a database by the name that the server reports, which is in UTF-8 whatever the session's character set is.
+    /// Enters a database by the name that the server reports, which is in UTF-8 whatever the session's character set
+    /// is.
     package func use(database: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         let sql: [UInt8] = SQLText.useStatement(database)
-        guard database.contains(where: { $0 >= 0x80 }), let charset = session.clientCharset ?? target.account.options.charset, charset != "utf8mb4"
+        guard database.contains(where: { $0 >= 0x80 }),
+            let charset = session.clientCharset ?? target.account.options.charset, charset != "utf8mb4"
         else { return query(sql, done: done) }
         var entered: Result<SmallResult, DatabaseError> = .failure(.closed)
         query("SET character_set_client=utf8mb4") { _ in }
@@ -216,7 +247,8 @@ package final class MariaDBConnection: ChannelHandler {
         deliverBufferedPackets()
     }
 
-    /// Delivers the first packet, or a run of rows, without a copy. Returns the number of bytes, which is 0 if the packet is incomplete.
+    /// Delivers the first packet, or a run of rows, without a copy. Returns the number of bytes, which is 0 if the
+    /// packet is incomplete.
     private func deliverLeadingPackets(of bytes: UnsafeRawBufferPointer) -> Int {
         if let format = rowRunFormat, let rows = RowPackets(leading: bytes, format) {
             deliver(rows)
@@ -228,7 +260,9 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// The format of the rows that come next, if their sink takes them in runs.
-    private var rowRunFormat: RowPackets.Format? { replyParser.rowFormat.flatMap { requests.firstSink?.acceptsPieces == true ? $0 : nil } }
+    private var rowRunFormat: RowPackets.Format? {
+        replyParser.rowFormat.flatMap { requests.firstSink?.acceptsPieces == true ? $0 : nil }
+    }
 
     private func deliver(_ rows: RowPackets) {
         guard let sink = requests.firstSink else { return }
@@ -273,7 +307,9 @@ package final class MariaDBConnection: ChannelHandler {
     private func process(_ payload: UnsafeRawBufferPointer) {
         // A packet on an idle connection means that the server is shutting down or the session was killed.
         guard let sink = requests.firstSink else { return closeWithError(DatabaseError.closed) }
-        if case .changeUser = requests.firstKind, let challenge = AuthSwitch(payload: payload) { return answer(challenge) }
+        if case .changeUser = requests.firstKind, let challenge = AuthSwitch(payload: payload) {
+            return answer(challenge)
+        }
         switch replyParser.received(payload) {
         case .partial: break
         case .columns(let columns):
@@ -302,8 +338,13 @@ package final class MariaDBConnection: ChannelHandler {
     private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
         var result: ResultEnd = ResultEnd(
-            affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-            more: end.status.contains(.moreResults))
+            affected: end.affectedRows,
+            insertID: end.insertID,
+            warnings: UInt64(end.warnings),
+            status: end.status,
+            info: end.info,
+            more: end.status.contains(.moreResults)
+        )
         if end.hasSessionChange {
             record(end.sessionChange, in: &result)
         } else {
@@ -320,8 +361,11 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func record(_ change: SessionChange, in result: inout ResultEnd) {
         let isAmbiguous: Bool = session.isAmbiguous(change)
-        result.position = session.statementEnded(with: change, inTransaction: status.contains(.inTransaction)).map { Position($0) }
-        result.sessionTrackingData = session.hidesTransaction(in: change) ? change.stateInfoWithoutTransaction : change.rawStateInfo
+        result.position = session.statementEnded(with: change, inTransaction: status.contains(.inTransaction)).map {
+            Position($0)
+        }
+        result.sessionTrackingData =
+            session.hidesTransaction(in: change) ? change.stateInfoWithoutTransaction : change.rawStateInfo
         result.hasSessionChanged = change.hasStateChange && !isAmbiguous
     }
 
@@ -412,7 +456,8 @@ package final class MariaDBConnection: ChannelHandler {
         lost?()
     }
 
-    /// Closes immediately and drops the requests in flight without notifying their sinks. The server rolls back the open transaction.
+    /// Closes immediately and drops the requests in flight without notifying their sinks. The server rolls back the
+    /// open transaction.
     package func close() {
         guard isOpen else { return }
         transaction?.connectionEnded()

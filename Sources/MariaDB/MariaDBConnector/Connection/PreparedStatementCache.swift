@@ -5,7 +5,8 @@ import SystemIO
 
 /// A statement that a connection has prepared or is preparing.
 final class ServerPreparedStatement {
-    /// The ID that denotes the most recently prepared statement, which lets EXECUTE be sent before the real ID is known.
+    /// The ID that denotes the most recently prepared statement, which lets EXECUTE be sent before the real ID is
+    /// known.
     static let lastPreparedID: UInt32 = .max
 
     var id = ServerPreparedStatement.lastPreparedID
@@ -32,8 +33,9 @@ struct PreparedStatementCache {
         var cursorStatementID: UInt32?
 
         static func == (one: Key, other: Key) -> Bool {
-            one.sql.hasSameBytes(as: other.sql) && one.database == other.database && one.sqlMode == other.sqlMode && one.charset == other.charset
-                && one.collationChangeCount == other.collationChangeCount && one.cursorStatementID == other.cursorStatementID
+            one.sql.hasSameBytes(as: other.sql) && one.database == other.database && one.sqlMode == other.sqlMode
+                && one.charset == other.charset && one.collationChangeCount == other.collationChangeCount
+                && one.cursorStatementID == other.cursorStatementID
         }
 
         var hash: UInt64 { sql.withUnsafeBytes { Digests.xxh3($0, seed: 0) } }
@@ -60,18 +62,23 @@ struct PreparedStatementCache {
 
     /// Stores a statement and returns the replaced or least recently used one, which the caller must close.
     mutating func insert(_ statement: ServerPreparedStatement) -> ServerPreparedStatement? {
-        if let cursor = statement.key.cursorStatementID { return cursorStatements.updateValue(statement, forKey: cursor) }
+        if let cursor = statement.key.cursorStatementID {
+            return cursorStatements.updateValue(statement, forKey: cursor)
+        }
         useCounter += 1
         let same: Int? = index(of: statement.key)
         entries.append((statement.key.hash, useCounter, statement))
         let oldest: Int? =
-            entries.count > PreparedStatementLimits.cachedPerConnection ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
+            entries.count > PreparedStatementLimits.cachedPerConnection
+            ? entries.indices.min { entries[$0].used < entries[$1].used } : nil
         return (same ?? oldest).map { entries.remove(at: $0).statement }
     }
 }
 
 extension PreparedStatementCache {
-    mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? { cursorStatements.removeValue(forKey: statement) }
+    mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? {
+        cursorStatements.removeValue(forKey: statement)
+    }
 }
 
 /// The kind of a request, which determines the format of its reply.
@@ -119,8 +126,11 @@ extension MariaDBConnection {
         send(values.kind.rawValue, statementID: statement.id, values.payload, .execution(statement), sink)
     }
 
-    /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
-    private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
+    /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared
+    /// statement.
+    private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>)
+        -> ServerPreparedStatement
+    {
         let statement = ServerPreparedStatement(key)
         let here = session.database
         guard let schema = key.database, schema != here else {
@@ -140,13 +150,19 @@ extension MariaDBConnection {
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
         PreparedStatementCache.Key(
-            sql: sql, database: schema, sqlMode: session.sqlMode, charset: session.clientCharset,
-            collationChangeCount: session.collationChangeCount)
+            sql: sql,
+            database: schema,
+            sqlMode: session.sqlMode,
+            charset: session.clientCharset,
+            collationChangeCount: session.collationChangeCount
+        )
     }
 
     /// Caches a statement that the server has prepared in its own database, and closes the one that it evicts.
     func cacheStatement(_ statement: ServerPreparedStatement) {
-        if let unwanted = statement.prepareError == nil ? statementCache.insert(statement) : statement { close(unwanted) }
+        if let unwanted = statement.prepareError == nil ? statementCache.insert(statement) : statement {
+            close(unwanted)
+        }
     }
 
     private func close(_ statement: ServerPreparedStatement) {
@@ -158,7 +174,9 @@ extension MariaDBConnection {
     // MARK: Cursors
 
     func fetch(_ cursor: StatementCursor, _ sink: any ResultSink<DatabaseError>) {
-        guard let statement = statementCache.cursorStatements[cursor.statementID] else { return sink.failed(.noCursor(cursor.statementID)) }
+        guard let statement = statementCache.cursorStatements[cursor.statementID] else {
+            return sink.failed(.noCursor(cursor.statementID))
+        }
         var payload: [UInt8] = []
         payload.append(littleEndian: statement.id)
         payload.append(littleEndian: cursor.rowsToFetch)

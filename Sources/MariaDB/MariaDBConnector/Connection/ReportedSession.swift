@@ -58,7 +58,9 @@ package final class ReportedSession {
         return gtid
     }
 
-    func statementEndedWithoutChange(inTransaction: Bool) { transactionTracker.replied(reporting: nil, inTransaction: inTransaction) }
+    func statementEndedWithoutChange(inTransaction: Bool) {
+        transactionTracker.replied(reporting: nil, inTransaction: inTransaction)
+    }
     func statementFailed() { transactionTracker.failed() }
 
     func connectionWasReset(keepsDatabase: Bool) {

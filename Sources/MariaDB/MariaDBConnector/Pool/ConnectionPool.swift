@@ -1,10 +1,12 @@
 package import EventLoop
 import MySQLProtocol
 
-/// A pool of connections to the node's database. Each caller gets one that is new, or has been reset to be like a new one.
+/// A pool of connections to the node's database. Each caller gets one that is new, or has been reset to be like a new
+/// one.
 ///
-/// The connections of all accounts and all event loops count against one limit, and no account or loop can exhaust it: see `PoolBudget` and
-/// `PoolShares`. While the database is down, callers wait and the pool retries with exponential backoff.
+/// The connections of all accounts and all event loops count against one limit, and no account or loop can exhaust it:
+/// see `PoolBudget` and `PoolShares`. While the database is down, callers wait and the pool retries with exponential
+/// backoff.
 package final class ConnectionPool: ConnectionLender {
     let loop: EventLoop
     private let queryKiller: QueryKiller
@@ -26,19 +28,27 @@ package final class ConnectionPool: ConnectionLender {
     let sharedPrivilegeGeneration: PrivilegeGeneration
     /// The privilege generation when this pool last checked it.
     var privilegeGeneration: UInt64
-    /// The budget of the clients' pools, if this is another one. Their idle connections count toward an account's limit too.
+    /// The budget of the clients' pools, if this is another one. Their idle connections count toward an account's limit
+    /// too.
     package var clientBudget: PoolBudget?
     /// Called when callers on any loop begin to wait at the limit.
     package var onSlotShortage: (() -> Void)?
     /// The number of released connections that will soon be available.
-    package private(set) var resettingCount: Int = 0 { didSet { budget.adjustResettingCount(resettingCount - oldValue) } }
+    package private(set) var resettingCount: Int = 0 {
+        didSet { budget.adjustResettingCount(resettingCount - oldValue) }
+    }
     /// Whether a caller on any loop is waiting at the limit.
     package var hasSlotShortage: Bool { hasBlockedWaiters || budget.hasWaitingPools }
 
     /// - Parameters:
     ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
     ///   - rights: the privilege generation, also shared with the other pools.
-    package init(_ loop: EventLoop, limits: PoolLimits, budget: PoolBudget? = nil, rights: PrivilegeGeneration = PrivilegeGeneration()) {
+    package init(
+        _ loop: EventLoop,
+        limits: PoolLimits,
+        budget: PoolBudget? = nil,
+        rights: PrivilegeGeneration = PrivilegeGeneration()
+    ) {
         self.loop = loop
         self.limits = limits
         self.budget = budget ?? PoolBudget(connectionsMax: limits.connectionsMax)
@@ -50,7 +60,8 @@ package final class ConnectionPool: ConnectionLender {
             look: loop.makeCallback { [weak self] in
                 self?.closeIdleOfCrowdedUsers()
                 self?.wakeUp()
-            })
+            }
+        )
         scheduleIdleExpiry()
     }
 
@@ -61,7 +72,8 @@ package final class ConnectionPool: ConnectionLender {
     }
 
     /// Sets the target when the database is up, or nil when it is down, and closes the idle connections.
-    /// - Parameter administrator: an account that may kill any connection. Pass nil if all connections use the target's account.
+    /// - Parameter administrator: an account that may kill any connection. Pass nil if all connections use the target's
+    ///   account.
     package func use(_ target: DatabaseTarget?, administrator: DatabaseAccount? = nil) {
         self.target = target
         var killer = target
@@ -72,7 +84,8 @@ package final class ConnectionPool: ConnectionLender {
         openForWaiters()
     }
 
-    /// Invalidates all open connections because privileges may have changed. Connections in use are closed when they are released.
+    /// Invalidates all open connections because privileges may have changed. Connections in use are closed when they
+    /// are released.
     package func privilegesChanged() {
         sharedPrivilegeGeneration.increment()
         checkPrivilegeGeneration()
@@ -91,7 +104,9 @@ package final class ConnectionPool: ConnectionLender {
 
     /// Provides an idle connection of `account` (nil for the default account). If none is idle, opens one or waits.
     /// Returns a ticket for the wait, which is void if `done` has already been called.
-    package func acquire(account: DatabaseAccount?, done: @escaping (Result<MariaDBConnection, PoolError>) -> Void) -> PoolTicket? {
+    package func acquire(account: DatabaseAccount?, done: @escaping (Result<MariaDBConnection, PoolError>) -> Void)
+        -> PoolTicket?
+    {
         guard !isClosed else {
             done(.failure(.closed))
             return nil
@@ -134,18 +149,23 @@ package final class ConnectionPool: ConnectionLender {
     }
 
     /// Resets a connection to the state of a newly opened one, while its session continues to hold it.
-    package func resetSession(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+    package func resetSession(
+        _ connection: MariaDBConnection,
+        done: @escaping (Result<SmallResult, DatabaseError>) -> Void
+    ) {
         connection.target.setupStatements = target?.setupStatements ?? connection.target.setupStatements
         connection.target.account.options.sqlMode = nil
         connection.resetSession(done: done)
     }
 
-    /// Resets a connection for the next caller, or closes it if that would not make it like a new one. It ignores one that has no slot.
+    /// Resets a connection for the next caller, or closes it if that would not make it like a new one. It ignores one
+    /// that has no slot.
     package func release(_ connection: MariaDBConnection) {
         guard connection.pool != nil else { return }
         checkPrivilegeGeneration()
         let isAtRest: Bool = connection.isIdle && connection.transaction == nil
-        guard !isClosed, isAtRest, connection.isReusable, !connection.login.isIrreplaceable, isCurrent(connection) else { return discard(connection) }
+        guard !isClosed, isAtRest, connection.isReusable, !connection.login.isIrreplaceable, isCurrent(connection)
+        else { return discard(connection) }
         connection.onLostWhileIdle = nil
         resettingCount += 1
         connection.logInAgain { [self] isLikeNew in
@@ -156,11 +176,13 @@ package final class ConnectionPool: ConnectionLender {
 
     /// Whether the connection was opened for the current endpoint, node role and privilege generation.
     package func isCurrent(_ connection: MariaDBConnection) -> Bool {
-        connection.isOpen && connection.login.privilegeGeneration == privilegeGeneration && connection.target.endpoint == target?.endpoint
+        connection.isOpen && connection.login.privilegeGeneration == privilegeGeneration
+            && connection.target.endpoint == target?.endpoint
             && connection.target.setupStatements == target?.setupStatements
     }
 
-    /// - Parameter isNew: the connection was just opened for a waiter of this pool. That waiter gets it even if other pools are waiting by now.
+    /// - Parameter isNew: the connection was just opened for a waiter of this pool. That waiter gets it even if other
+    ///   pools are waiting by now.
     func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         checkPrivilegeGeneration()
         markNotInUse(connection)
@@ -173,7 +195,10 @@ package final class ConnectionPool: ConnectionLender {
             isNew || mayAcquire(connection.target.account)
         {
             // An earlier login request needs this slot for a connection of its own.
-            guard pendingLogins.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.availableCount > 1 else {
+            guard
+                pendingLogins.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true
+                    || budget.availableCount > 1
+            else {
                 close(connection)
                 return openForWaiters()
             }
@@ -199,7 +224,8 @@ package final class ConnectionPool: ConnectionLender {
         openForWaiters()
     }
 
-    /// Frees the slot of a connection that runs a statement for a departed client. The caller must close the connection later.
+    /// Frees the slot of a connection that runs a statement for a departed client. The caller must close the connection
+    /// later.
     package func releaseSlotWithoutClosing(_ connection: MariaDBConnection) {
         markNotInUse(connection)
         budget.releaseSlot()
@@ -228,11 +254,19 @@ package final class ConnectionPool: ConnectionLender {
         if let waiter = queue.remove(ticket) {
             loop.cancel(waiter.timer)
             defer { if hasBlockedWaiters { openForWaiters() } }
-            guard case .exhausted = error, let account = waiter.account, budget.availableCount > 0, !budget.isWithinLimits(slotRequest(account))
+            guard case .exhausted = error, let account = waiter.account, budget.availableCount > 0,
+                !budget.isWithinLimits(slotRequest(account))
             else {
                 return waiter.done(.failure(error))
             }
-            waiter.done(.failure(.accountFull(connections: budget.connectionsHeld(of: account.withoutLoginOptions), of: limits.connectionsMax)))
+            waiter.done(
+                .failure(
+                    .accountFull(
+                        connections: budget.connectionsHeld(of: account.withoutLoginOptions),
+                        of: limits.connectionsMax
+                    )
+                )
+            )
         } else if let index = pendingLogins.firstIndex(where: { $0.ticket == ticket }) {
             let proof = pendingLogins.remove(at: index)
             if hasBlockedWaiters { openForWaiters() }
@@ -243,7 +277,10 @@ package final class ConnectionPool: ConnectionLender {
     // MARK: Shares
 
     private func slotRequest(_ account: DatabaseAccount) -> PoolSlotAllocator.SlotRequest {
-        PoolSlotAllocator.SlotRequest(account: account.withoutLoginOptions, isDefaultAccount: account.withoutLoginOptions == target?.account)
+        PoolSlotAllocator.SlotRequest(
+            account: account.withoutLoginOptions,
+            isDefaultAccount: account.withoutLoginOptions == target?.account
+        )
     }
     private func mayAcquire(_ account: DatabaseAccount) -> Bool { budget.mayAcquire(slotRequest(account), poolIndex) }
 
@@ -292,7 +329,13 @@ package final class ConnectionPool: ConnectionLender {
             // Probe an unreachable database with a single attempt instead of one per waiter.
             let isTrying = reconnectBackoff.lastError != nil && queue.openingCount > 0
             let (waiter, lacking) =
-                isTrying ? (nil, []) : queue.nextWaiterToServe(target.account, mayAcquire: mayAcquire, hasFree: { budget.availableCount > 0 })
+                isTrying
+                ? (nil, [])
+                : queue.nextWaiterToServe(
+                    target.account,
+                    mayAcquire: mayAcquire,
+                    hasFree: { budget.availableCount > 0 }
+                )
             let login = PoolSlotAllocator.SlotRequest(account: nil)
             let proof = pendingLogins.first.flatMap { budget.mayAcquire(login, poolIndex) ? $0 : nil }
             // Logins and waiters are served in order of arrival.
@@ -339,7 +382,11 @@ package final class ConnectionPool: ConnectionLender {
         connect(to: target) { [weak self] in self?.handleConnectResult($0, account, age) }
     }
 
-    private func handleConnectResult(_ result: Result<MariaDBConnection, DatabaseError>, _ account: DatabaseAccount, _ age: UInt64) {
+    private func handleConnectResult(
+        _ result: Result<MariaDBConnection, DatabaseError>,
+        _ account: DatabaseAccount,
+        _ age: UInt64
+    ) {
         queue.recordConnectEnded(account)
         budget.adjustInUseCount(poolIndex, account.withoutLoginOptions, -1)
         if case .failure = result { budget.releaseSlot() }
@@ -358,7 +405,9 @@ package final class ConnectionPool: ConnectionLender {
         }
     }
 
-    func retryLater(_ error: DatabaseError) { reconnectBackoff.recordFailure(error) { [weak self] in self?.openForWaiters() } }
+    func retryLater(_ error: DatabaseError) {
+        reconnectBackoff.recordFailure(error) { [weak self] in self?.openForWaiters() }
+    }
 
     // MARK: Killing statements
 
@@ -369,19 +418,25 @@ package final class ConnectionPool: ConnectionLender {
 
     /// Closes the idle connections of `account`, or all of them if it is nil.
     func closeIdle(of account: DatabaseAccount? = nil) {
-        for connection in idleConnections.extractAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
+        for connection in idleConnections.extractAll(where: { idle, _ in
+            account == nil || idle.target.account == account
+        }) { close(connection) }
     }
 
     private func closeIdleOfCrowdedUsers() {
         guard case let users = budget.takeCrowdedUsers(poolIndex), !users.isEmpty else { return }
-        for connection in idleConnections.extractAll(where: { idle, _ in users.contains(idle.target.account.user) }) { close(connection) }
+        for connection in idleConnections.extractAll(where: { idle, _ in users.contains(idle.target.account.user) }) {
+            close(connection)
+        }
     }
 
     private func scheduleIdleExpiry() {
         loop.after(milliseconds: max(250, limits.idleTimeoutMs / 4)) { [weak self] in
             guard let self, !self.isClosed else { return }
             let old = EventLoop.nowMs() - self.limits.idleTimeoutMs
-            for connection in self.idleConnections.extractAll(where: { _, sinceMs in sinceMs < old }) { self.close(connection) }
+            for connection in self.idleConnections.extractAll(where: { _, sinceMs in sinceMs < old }) {
+                self.close(connection)
+            }
             self.scheduleIdleExpiry()
         }
     }

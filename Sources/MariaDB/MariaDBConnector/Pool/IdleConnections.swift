@@ -9,7 +9,9 @@ struct IdleConnections {
 
     private var entries: [Entry] = []
 
-    mutating func add(_ connection: MariaDBConnection) { entries.append(Entry(connection: connection, idleSinceMs: EventLoop.nowMs())) }
+    mutating func add(_ connection: MariaDBConnection) {
+        entries.append(Entry(connection: connection, idleSinceMs: EventLoop.nowMs()))
+    }
 
     mutating func remove(_ connection: MariaDBConnection) { entries.removeAll { $0.connection === connection } }
 

@@ -1,13 +1,16 @@
 import EventLoop
 import Synchronization
 
-/// The connection limit shared by the pools of all event loops for one database. `PoolSlotAllocator` decides which pool is served next.
+/// The connection limit shared by the pools of all event loops for one database. `PoolSlotAllocator` decides which pool
+/// is served next.
 ///
-/// A connection occupies a slot from the start of its connection attempt until it is closed, whether it is in use or idle.
+/// A connection occupies a slot from the start of its connection attempt until it is closed, whether it is in use or
+/// idle.
 package final class PoolBudget: Sendable {
     private struct State {
         var allocator: PoolSlotAllocator
-        /// One callback per pool. A pool is woken when a slot may be free for its callers, or another pool needs the slot of its idle connection.
+        /// One callback per pool. A pool is woken when a slot may be free for its callers, or another pool needs the
+        /// slot of its idle connection.
         var wakeUpCallbacks: [LoopCallback] = []
         /// The pools that have a wake-up pending.
         var notifiedPools: Set<Int> = []
@@ -16,9 +19,12 @@ package final class PoolBudget: Sendable {
         var resettingCount: Int = 0
         var overflowSlotsInUse = 0
 
-        /// Marks the matching pools as notified and returns their callbacks, which must be called after the lock is released.
+        /// Marks the matching pools as notified and returns their callbacks, which must be called after the lock is
+        /// released.
         mutating func notify(_ isMeant: (Int) -> Bool) -> [LoopCallback] {
-            wakeUpCallbacks.indices.filter { isMeant($0) && notifiedPools.insert($0).inserted }.map { wakeUpCallbacks[$0] }
+            wakeUpCallbacks.indices.filter { isMeant($0) && notifiedPools.insert($0).inserted }.map {
+                wakeUpCallbacks[$0]
+            }
         }
 
         /// Returns the callbacks of the waiting pools, after capacity has become free.
@@ -29,12 +35,15 @@ package final class PoolBudget: Sendable {
         }
     }
 
-    /// The number of connections allowed beyond the pool limit, for statements that no client waits for. `max_connections` leaves room for them.
+    /// The number of connections allowed beyond the pool limit, for statements that no client waits for.
+    /// `max_connections` leaves room for them.
     package static let overflowSlotsMax = 32
 
     private let state: Mutex<State>
 
-    package init(connectionsMax: Int) { state = Mutex(State(allocator: PoolSlotAllocator(connectionsMax: connectionsMax))) }
+    package init(connectionsMax: Int) {
+        state = Mutex(State(allocator: PoolSlotAllocator(connectionsMax: connectionsMax)))
+    }
 
     package var connectionsMax: Int {
         get { state.withLock(\.allocator.connectionsMax) }
@@ -48,10 +57,14 @@ package final class PoolBudget: Sendable {
 
     /// The number of connections that callers hold or that are being opened for them.
     package var inUseCount: Int { state.withLock { $0.allocator.inUseCount - $0.resettingCount } }
-    package var idleCount: Int { state.withLock { $0.allocator.occupiedSlotCount - $0.allocator.inUseCount + $0.resettingCount } }
+    package var idleCount: Int {
+        state.withLock { $0.allocator.occupiedSlotCount - $0.allocator.inUseCount + $0.resettingCount }
+    }
     package var waiterCount: Int { state.withLock(\.waiterCount) }
 
-    private func updateAndNotify(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
+    private func updateAndNotify(_ body: (inout State) -> [LoopCallback]) {
+        for look in state.withLock({ body(&$0) }) { look.call() }
+    }
 
     // MARK: Pools
 
@@ -70,7 +83,9 @@ package final class PoolBudget: Sendable {
         }
     }
 
-    func takeCrowdedUsers(_ pool: Int) -> Set<String> { state.withLock { $0.crowdedUsers.removeValue(forKey: pool) ?? [] } }
+    func takeCrowdedUsers(_ pool: Int) -> Set<String> {
+        state.withLock { $0.crowdedUsers.removeValue(forKey: pool) ?? [] }
+    }
 
     func adjustResettingCount(_ change: Int) { state.withLock { $0.resettingCount += change } }
     func adjustWaiterCount(_ change: Int) { state.withLock { $0.waiterCount += change } }
@@ -95,13 +110,15 @@ package final class PoolBudget: Sendable {
     /// Whether another pool's callers need an idle connection to be closed.
     func isAnyPoolWaiting(except pool: Int) -> Bool { state.withLock { $0.allocator.isAnyPoolWaiting(except: pool) } }
 
-    /// Records the requests that a pool's callers are waiting on. If one of them can be served now, records nothing and returns true.
+    /// Records the requests that a pool's callers are waiting on. If one of them can be served now, records nothing and
+    /// returns true.
     func recordRequests(_ wants: [PoolSlotAllocator.SlotRequest], of pool: Int) -> Bool {
         let nowMs = EventLoop.nowMs()
         var isThere = false
         updateAndNotify { state in
             let hasFreeSlot = state.allocator.occupiedSlotCount < state.allocator.connectionsMax
-            if hasFreeSlot, wants.contains(where: state.allocator.isWithinLimits), state.allocator.poolWithPriority(before: pool, nowMs: nowMs) == nil
+            if hasFreeSlot, wants.contains(where: state.allocator.isWithinLimits),
+                state.allocator.poolWithPriority(before: pool, nowMs: nowMs) == nil
             {
                 isThere = true
                 return []
@@ -120,14 +137,18 @@ package final class PoolBudget: Sendable {
 
     var availableCount: Int { state.withLock { $0.allocator.connectionsMax - $0.allocator.inUseCount } }
 
-    func isWithinLimits(_ want: PoolSlotAllocator.SlotRequest) -> Bool { state.withLock { $0.allocator.isWithinLimits(want) } }
+    func isWithinLimits(_ want: PoolSlotAllocator.SlotRequest) -> Bool {
+        state.withLock { $0.allocator.isWithinLimits(want) }
+    }
 
     /// Whether the pool may use one more connection for `want`. If another pool has priority, that pool is notified.
     func mayAcquire(_ want: PoolSlotAllocator.SlotRequest, _ pool: Int) -> Bool {
         var may = false
         updateAndNotify { state in
             guard state.allocator.isWithinLimits(want) else { return [] }
-            guard state.allocator.waitingPoolCount > 0, let first = state.allocator.poolWithPriority(before: pool, nowMs: EventLoop.nowMs()) else {
+            guard state.allocator.waitingPoolCount > 0,
+                let first = state.allocator.poolWithPriority(before: pool, nowMs: EventLoop.nowMs())
+            else {
                 may = true
                 return []
             }

@@ -34,9 +34,11 @@ struct PoolQueue {
     /// Returns the first waiter that has no connection attempt yet and whose account may have another connection.
     /// If there is no such waiter, returns the accounts that must wait.
     /// - Parameter hasFree: whether any account may have a connection.
-    func nextWaiterToServe(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
-        waiter: PoolWaiter?, lacking: [DatabaseAccount]
-    ) {
+    func nextWaiterToServe(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool)
+        -> (
+            waiter: PoolWaiter?, lacking: [DatabaseAccount]
+        )
+    {
         guard openingCount < waiters.count else { return (nil, []) }
         var served = openingCountByAccount
         var refused: [DatabaseAccount] = []

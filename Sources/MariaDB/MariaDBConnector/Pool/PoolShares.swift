@@ -1,6 +1,7 @@
 /// Counts each account's connections and limits its share of the pool.
 ///
-/// One account gets at most four fifths of the pool, the next four fifths of the rest, and so on, so no account can starve the others.
+/// One account gets at most four fifths of the pool, the next four fifths of the rest, and so on, so no account can
+/// starve the others.
 ///
 /// Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches (1998)
 struct PoolShares {

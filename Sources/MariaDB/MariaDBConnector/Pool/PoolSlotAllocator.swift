@@ -18,7 +18,8 @@ struct PoolSlotAllocator {
         var waitingSinceMs = 0
     }
 
-    /// The minimum interval at which pools with equally many connections take turns. Each turn closes one connection and opens another.
+    /// The minimum interval at which pools with equally many connections take turns. Each turn closes one connection
+    /// and opens another.
     static let turnIntervalMs = 50
 
     var connectionsMax: Int
@@ -40,7 +41,9 @@ struct PoolSlotAllocator {
     func hasPendingRequests(_ pool: Int) -> Bool { !pools[pool].pendingRequests.isEmpty }
 
     /// Whether one of the pool's requests can be served and no other pool has priority.
-    func isNext(_ pool: Int, nowMs: Int) -> Bool { canBeServed(pool) && poolWithPriority(before: pool, nowMs: nowMs) == nil }
+    func isNext(_ pool: Int, nowMs: Int) -> Bool {
+        canBeServed(pool) && poolWithPriority(before: pool, nowMs: nowMs) == nil
+    }
 
     private func canBeServed(_ pool: Int) -> Bool { pools[pool].pendingRequests.contains(where: isWithinLimits) }
 
@@ -79,13 +82,15 @@ struct PoolSlotAllocator {
         return pools.indices.first { other in
             guard other != pool, canBeServed(other) else { return false }
             let held = pools[other].inUseCount
-            return held < own.inUseCount || held == own.inUseCount && pools[other].waitingSinceMs + Self.turnIntervalMs < sinceMs
+            return held < own.inUseCount
+                || held == own.inUseCount && pools[other].waitingSinceMs + Self.turnIntervalMs < sinceMs
         }
     }
 
     /// Whether a pool other than `pool` needs an idle connection to be closed.
     func isAnyPoolWaiting(except pool: Int?) -> Bool {
-        waitingPoolCount > 0 && occupiedSlotCount >= connectionsMax && pools.indices.contains { $0 != pool && canBeServed($0) }
+        waitingPoolCount > 0 && occupiedSlotCount >= connectionsMax
+            && pools.indices.contains { $0 != pool && canBeServed($0) }
     }
 
     mutating func recordRequests(_ wants: [SlotRequest], of pool: Int, nowMs: Int) {

@@ -20,7 +20,8 @@ package struct VerifiedLogin {
     let privilegeCheckError: DatabaseError?
     /// The login's own connection, if the pool cannot open another like it. The caller owns it.
     package let connection: MariaDBConnection?
-    /// Whether the password is the only condition for login: the account has no resource limit, expiry or certificate requirement.
+    /// Whether the password is the only condition for login: the account has no resource limit, expiry or certificate
+    /// requirement.
     package let requiresOnlyPassword: Bool
     package var connectionLimit: ConnectionLimit?
 }

@@ -1,6 +1,7 @@
 import EventLoop
 
-/// Kills statements that no client waits for any more. Uses a single connection, however many clients disconnect at once.
+/// Kills statements that no client waits for any more. Uses a single connection, however many clients disconnect at
+/// once.
 ///
 /// It uses KILL SOFT, which ends everything except a commit that is waiting for replication to other nodes.
 /// A hard KILL would let such a commit complete.
@@ -19,7 +20,8 @@ final class QueryKiller {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Sets the target. If the server changes, pending kills are dropped, because the same IDs mean other connections on the new server.
+    /// Sets the target. If the server changes, pending kills are dropped, because the same IDs mean other connections
+    /// on the new server.
     func setTarget(_ target: DatabaseTarget?) {
         let isSame = target != nil && target?.endpoint == self.target?.endpoint
         self.target = target

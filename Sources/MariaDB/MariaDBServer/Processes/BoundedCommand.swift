@@ -8,7 +8,10 @@ package enum BoundedCommand {
     ///   - log: the path of the file that receives the output.
     ///   - done: called on any thread with an error message, or nil on success.
     package static func run(
-        _ command: ProcessCommand, input: [UInt8], log: String, milliseconds: Int,
+        _ command: ProcessCommand,
+        input: [UInt8],
+        log: String,
+        milliseconds: Int,
         done: @escaping @Sendable (String?) -> Void
     ) {
         SystemThread.run(failed: { done("\($0)") }) { () throws(MariaDBServerError) in

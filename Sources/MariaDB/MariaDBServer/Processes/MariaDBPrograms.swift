@@ -33,7 +33,8 @@ package struct MariaDBPrograms: Sendable {
     package func serverVersion() -> String? {
         guard let program = try? server() else { return nil }
         let output: ProcessCommand.Output = ProcessCommand(program, ["--no-defaults", "--version"]).run()
-        return output.code == 0 ? output.text.split(separator: " ").first { $0.contains("-MariaDB") }.map(String.init) : nil
+        return output.code == 0
+            ? output.text.split(separator: " ").first { $0.contains("-MariaDB") }.map(String.init) : nil
     }
 
     package func series() -> ServerSeries? { serverVersion().flatMap { ServerSeries(version: $0) } }

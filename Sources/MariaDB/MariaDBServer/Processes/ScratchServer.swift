@@ -9,7 +9,8 @@ package final class ScratchServer {
     /// The length that the private directory and the socket's name add to a path.
     private static let socketSuffixBytes: Int = 40
 
-    /// Private directories. A server that starts deletes all temporary tables in its `tmpdir`, also those of other servers.
+    /// Private directories. A server that starts deletes all temporary tables in its `tmpdir`, also those of other
+    /// servers.
     private let directory: String, socketDirectory: String
     private let process: ServerProcess
     private let programs: MariaDBPrograms
@@ -26,7 +27,12 @@ package final class ScratchServer {
     ///   - options: further arguments, which override the settings.
     ///   - variables: changes to the environment.
     package init(
-        _ programs: MariaDBPrograms, datadir: String, work: String, settings: [ServerSetting], options: [String], variables: [String: String?] = [:]
+        _ programs: MariaDBPrograms,
+        datadir: String,
+        work: String,
+        settings: [ServerSetting],
+        options: [String],
+        variables: [String: String?] = [:]
     ) throws(MariaDBServerError) {
         let settings: [ServerSetting] = (try SeriesRecord.read(in: datadir)?.keptDefaults ?? []) + settings
         (self.programs, self.datadir) = (programs, datadir)
@@ -34,14 +40,20 @@ package final class ScratchServer {
         let hasRoomForSocket: Bool = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax
         let socketDirectory: String = hasRoomForSocket ? directory : try Self.createDirectory(in: "/tmp")
         let isolation: [String] = [
-            "--datadir=\(datadir)", "--tmpdir=\(directory)", "--socket=\(socketDirectory)/socket", "--pid-file=\(directory)/pid",
-            "--skip-networking", "--skip-log-bin", "--skip-slave-start", "--event-scheduler=OFF", "--loose-feedback=OFF",
-            Arguments.ignoreOwnershipError,
+            "--datadir=\(datadir)", "--tmpdir=\(directory)", "--socket=\(socketDirectory)/socket",
+            "--pid-file=\(directory)/pid", "--skip-networking", "--skip-log-bin", "--skip-slave-start",
+            "--event-scheduler=OFF", "--loose-feedback=OFF", Arguments.ignoreOwnershipError,
         ]
         do throws(MariaDBServerError) {
             process = try ServerProcess(
-                programs, ServerSetting.arguments(for: settings) + isolation + options, secretsOf: settings, secretsFile: directory + "/secrets.cnf",
-                variables: variables, in: ".", log: try ServerLog(path: directory + "/log"))
+                programs,
+                ServerSetting.arguments(for: settings) + isolation + options,
+                secretsOf: settings,
+                secretsFile: directory + "/secrets.cnf",
+                variables: variables,
+                in: ".",
+                log: try ServerLog(path: directory + "/log")
+            )
         } catch {
             for path in [directory, socketDirectory] { try? FileTree.remove(path) }
             throw error
@@ -68,10 +80,15 @@ package final class ScratchServer {
     }
 
     /// Does the work that the files' `SeriesRecord` has pending, or at least that of mariadb-upgrade if `isForced`.
-    package func upgradeFiles(user: String, password: String, logPath: String, isForced: Bool = false) throws(MariaDBServerError) {
+    package func upgradeFiles(user: String, password: String, logPath: String, isForced: Bool = false)
+        throws(MariaDBServerError)
+    {
         guard let record = try SeriesRecord.read(in: datadir), record.pendingUpgrade != nil || isForced else { return }
         try SeriesUpgrade(
-            programs: programs, login: ServerLogin(.socket(socket), user: user, password: password), datadir: datadir, work: directory,
+            programs: programs,
+            login: ServerLogin(.socket(socket), user: user, password: password),
+            datadir: datadir,
+            work: directory,
             logPath: logPath
         )
         .run(record, serverLog: process.log)

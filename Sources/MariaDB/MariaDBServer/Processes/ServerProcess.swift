@@ -16,20 +16,34 @@ struct ServerProcess {
     let child: ChildProcess
     let log: ServerLog
 
-    /// The server reads no option file but `secretsFile`, which this writes if any of the settings is secret. Every local user can read
-    /// a command line. The server reads the file again when it installs a plugin.
+    /// The server reads no option file but `secretsFile`, which this writes if any of the settings is secret. Every
+    /// local user can read a command line. The server reads the file again when it installs a plugin.
     ///
     /// - Parameter optionFiles: arguments that select other option files instead.
     init(
-        _ programs: MariaDBPrograms, _ options: [String], secretsOf settings: [ServerSetting], secretsFile: String,
-        optionFiles: [String]? = nil, variables: [String: String?] = [:], in directory: String, output: Int32 = -1, log: ServerLog
+        _ programs: MariaDBPrograms,
+        _ options: [String],
+        secretsOf settings: [ServerSetting],
+        secretsFile: String,
+        optionFiles: [String]? = nil,
+        variables: [String: String?] = [:],
+        in directory: String,
+        output: Int32 = -1,
+        log: ServerLog
     ) throws(MariaDBServerError) {
-        let secrets: [String] = settings.filter(\.isSecret).map { "\($0.name)=\(Quoting.stringLiteral($0.value, in: "\""))\n" }
+        let secrets: [String] = settings.filter(\.isSecret).map {
+            "\($0.name)=\(Quoting.stringLiteral($0.value, in: "\""))\n"
+        }
         if !secrets.isEmpty { try System.writeOwnerOnlyFile(secretsFile, "[mysqld]\n" + secrets.joined()) }
         // These two work only as the first argument.
         let first: [String] = optionFiles ?? [secrets.isEmpty ? "--no-defaults" : "--defaults-file=\(secretsFile)"]
         let arguments: [String] = first + options + Arguments.runAsRootOption()
-        let command: ProcessCommand = ProcessCommand(try programs.server(), arguments, environment: variables, in: directory)
+        let command: ProcessCommand = ProcessCommand(
+            try programs.server(),
+            arguments,
+            environment: variables,
+            in: directory
+        )
         child = try System.start(command, output: output, log: log)
         self.log = log
     }

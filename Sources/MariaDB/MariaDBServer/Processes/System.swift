@@ -16,14 +16,21 @@ enum System {
 
     /// Gives the error of a `SystemIO` operation its context.
     static func attempt<Value>(
-        _ trying: String, _ path: String, _ body: () throws(SystemError) -> Value
+        _ trying: String,
+        _ path: String,
+        _ body: () throws(SystemError) -> Value
     ) throws(MariaDBServerError) -> Value {
-        do throws(SystemError) { return try body() } catch { throw .system(trying: trying, path: path, code: error.code) }
+        do throws(SystemError) { return try body() } catch {
+            throw .system(trying: trying, path: path, code: error.code)
+        }
     }
 
     /// Starts a program whose errors, and by default its output too, go to the log.
     static func start(
-        _ command: ProcessCommand, input: Int32 = -1, output: Int32 = -1, log: ServerLog
+        _ command: ProcessCommand,
+        input: Int32 = -1,
+        output: Int32 = -1,
+        log: ServerLog
     ) throws(MariaDBServerError) -> ChildProcess {
         try attempt("run", command.program) { () throws(SystemError) in
             try ChildProcess(command, input: input, output: output, errors: log.descriptor)
@@ -52,7 +59,8 @@ enum System {
         (try? FileIO.entryNames(in: path)) ?? []
     }
 
-    /// Returns the size of a file or a directory tree. Symbolic links are not followed, and unreadable entries count as 0.
+    /// Returns the size of a file or a directory tree. Symbolic links are not followed, and unreadable entries count as
+    /// 0.
     static func treeBytes(_ path: String) -> UInt64 {
         var status = stat()
         guard lstat(path, &status) == 0 else { return 0 }
@@ -90,8 +98,8 @@ enum System {
         try call("sync", path) { ddb_sync_filesystem(descriptor) }
     }
 
-    /// Starts writeback for all files in a directory tree and returns their number. This shortens the later sync, which also reports any
-    /// errors.
+    /// Starts writeback for all files in a directory tree and returns their number. This shortens the later sync, which
+    /// also reports any errors.
     static func startWriteback(of directory: String) -> Int {
         var files = 0
         for name in entries(of: directory) {

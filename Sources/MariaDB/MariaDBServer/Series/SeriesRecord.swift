@@ -3,7 +3,8 @@ import Glibc
 import JSONCoding
 import SystemIO
 
-/// The series of MariaDB that have used a database's files. The record is one of those files, so snapshots and backups have it.
+/// The series of MariaDB that have used a database's files. The record is one of those files, so snapshots and backups
+/// have it.
 package struct SeriesRecord: Equatable, Codable, Sendable {
     /// The work that must be done before the server may serve.
     enum Upgrade: String, Codable {
@@ -30,7 +31,8 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
     /// Returns nil if the files have no record.
     package static func read(in datadir: String) throws(MariaDBServerError) -> SeriesRecord? {
         guard System.exists(datadir + "/" + name) else { return nil }
-        guard let record: SeriesRecord = System.read(datadir + "/" + name, bytesMax: 4096).flatMap({ JSON.decode($0) }) else {
+        guard let record: SeriesRecord = System.read(datadir + "/" + name, bytesMax: 4096).flatMap({ JSON.decode($0) })
+        else {
             throw .damagedSeriesRecord(path: datadir + "/" + name)
         }
         return record
@@ -38,15 +40,22 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
 
     /// Records that a server of the installed series is about to start on the files. It throws if they are newer.
     ///
-    /// - Parameter lastRun: the series that has last run on files without a record, if they have no binlog that shows it.
-    @discardableResult package static func prepare(_ datadir: String, for installed: ServerSeries, lastRun: ServerSeries? = nil)
+    /// - Parameter lastRun: the series that has last run on files without a record, if they have no binlog that shows
+    ///   it.
+    @discardableResult package static func prepare(
+        _ datadir: String,
+        for installed: ServerSeries,
+        lastRun: ServerSeries? = nil
+    )
         throws(MariaDBServerError) -> SeriesRecord
     {
         let stored: SeriesRecord? = try read(in: datadir)
-        var record: SeriesRecord = stored ?? inferred(datadir, lastRun: lastRun ?? binlogSeries(in: datadir), installed: installed)
+        var record: SeriesRecord =
+            stored ?? inferred(datadir, lastRun: lastRun ?? binlogSeries(in: datadir), installed: installed)
         guard record.series <= installed else { throw .newerFiles(files: record.series, installed: installed) }
         if record.series < installed {
-            let losesChangeBuffer: Bool = record.series < firstWithoutChangeBuffer && installed >= firstWithoutChangeBuffer
+            let losesChangeBuffer: Bool =
+                record.series < firstWithoutChangeBuffer && installed >= firstWithoutChangeBuffer
             record.pendingUpgrade = losesChangeBuffer ? .allTables : record.pendingUpgrade ?? .systemTables
             record.series = installed
         }
@@ -63,12 +72,15 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
 
     /// The series for which mariadb-install-db or mariadb-upgrade has last written the system tables.
     private static func systemTablesSeries(in datadir: String) -> ServerSeries? {
-        ["mariadb_upgrade_info", "mysql_upgrade_info"].lazy.compactMap { System.read(datadir + "/" + $0, bytesMax: 100) }.first.flatMap {
+        ["mariadb_upgrade_info", "mysql_upgrade_info"].lazy.compactMap {
+            System.read(datadir + "/" + $0, bytesMax: 100)
+        }.first.flatMap {
             ServerSeries(version: String(decoding: $0, as: UTF8.self))
         }
     }
 
-    /// Release 0.3.0 has started a newer server on older files without upgrading them. Such a database keeps the defaults that it has had since.
+    /// Release 0.3.0 has started a newer server on older files without upgrading them. Such a database keeps the
+    /// defaults that it has had since.
     private static func inferred(_ datadir: String, lastRun: ServerSeries?, installed: ServerSeries) -> SeriesRecord {
         let tables: ServerSeries? = systemTablesSeries(in: datadir)
         let series: ServerSeries = lastRun ?? tables ?? installed
@@ -78,9 +90,13 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
 
     /// The first event of a binlog has the version of its writer.
     private static func binlogSeries(in datadir: String) -> ServerSeries? {
-        let names: [String] = System.entries(of: datadir).filter { $0.hasPrefix("binlog.") && Int($0.dropFirst("binlog.".count)) != nil }
+        let names: [String] = System.entries(of: datadir).filter {
+            $0.hasPrefix("binlog.") && Int($0.dropFirst("binlog.".count)) != nil
+        }
         return names.sorted { ($0.count, $0) > ($1.count, $1) }.lazy.compactMap { name in
-            System.read(datadir + "/" + name, from: 25, bytesMax: 50).flatMap { ServerSeries(version: String(decoding: $0, as: UTF8.self)) }
+            System.read(datadir + "/" + name, from: 25, bytesMax: 50).flatMap {
+                ServerSeries(version: String(decoding: $0, as: UTF8.self))
+            }
         }.first
     }
 

@@ -1,7 +1,8 @@
 import EventLoop
 import SystemIO
 
-/// Does the work that a `SeriesRecord` has pending, on a server that has just started and has no clients yet. Nothing is written to the binlog.
+/// Does the work that a `SeriesRecord` has pending, on a server that has just started and has no clients yet. Nothing
+/// is written to the binlog.
 struct SeriesUpgrade {
     private static let timeoutMs: UInt64 = 7 * 86_400_000
     /// MariaDB 11.8.10 loses index entries when it merges a change buffer that is not empty, and reports no error.
@@ -33,10 +34,15 @@ struct SeriesUpgrade {
             record.pendingUpgrade = .systemTables
             try record.store(in: datadir)
         }
-        let query: String = Self.neutralValues.map { "'\($0.key)=', @@GLOBAL.\($0.key) + 0" }.joined(separator: ", ', ', ")
+        let query: String = Self.neutralValues.map { "'\($0.key)=', @@GLOBAL.\($0.key) + 0" }.joined(
+            separator: ", ', ', "
+        )
         let neutral: String = Self.neutralValues.map { "\($0)=\($1)" }.joined(separator: ", ")
-        let former: [String] = try run(programs.client(), ["-Ne", "SELECT CONCAT('SET GLOBAL ', \(query)); SET GLOBAL \(neutral)"])
-            .firstLinesUnredacted().filter { $0.hasPrefix("SET GLOBAL ") }
+        let former: [String] = try run(
+            programs.client(),
+            ["-Ne", "SELECT CONCAT('SET GLOBAL ', \(query)); SET GLOBAL \(neutral)"]
+        )
+        .firstLinesUnredacted().filter { $0.hasPrefix("SET GLOBAL ") }
         if record.pendingUpgrade == .allTables { try rebuildTables() }
         // mariadb-upgrade ends with FLUSH PRIVILEGES, after which a server without grant tables refuses this login.
         try run(programs.upgrade(), ["--force", "--skip-write-binlog", "--tmpdir=\(work)"])
@@ -51,14 +57,29 @@ struct SeriesUpgrade {
         let program: String = try programs.check()
         let log: ServerLog = try run(program, ["--all-databases", "--optimize", "--skip-write-binlog"])
         guard log.contains("Operation failed") else { return }
-        throw .upgradeFailed(program: program, how: "could not rebuild a table", log: logPath, lastLogLines: log.lastLines())
+        throw .upgradeFailed(
+            program: program,
+            how: "could not rebuild a table",
+            log: logPath,
+            lastLogLines: log.lastLines()
+        )
     }
 
-    @discardableResult private func run(_ program: String, _ arguments: [String]) throws(MariaDBServerError) -> ServerLog {
+    @discardableResult private func run(_ program: String, _ arguments: [String]) throws(MariaDBServerError)
+        -> ServerLog
+    {
         let log: ServerLog = try ServerLog(path: logPath)
-        let child: ChildProcess = try System.start(ProcessCommand(program, ["--defaults-file=\(loginPath)"] + arguments, in: work), log: log)
+        let child: ChildProcess = try System.start(
+            ProcessCommand(program, ["--defaults-file=\(loginPath)"] + arguments, in: work),
+            log: log
+        )
         let exit: ProcessExit? = child.finish(stop: stop, untilMs: MonotonicClock.nowMs() + Self.timeoutMs)
         guard exit?.isSuccess != true else { return log }
-        throw .upgradeFailed(program: program, how: exit.map { "\($0)" } ?? "was stopped", log: logPath, lastLogLines: log.lastLines())
+        throw .upgradeFailed(
+            program: program,
+            how: exit.map { "\($0)" } ?? "was stopped",
+            log: logPath,
+            lastLogLines: log.lastLines()
+        )
     }
 }

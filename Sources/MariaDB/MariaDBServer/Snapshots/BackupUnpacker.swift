@@ -32,7 +32,10 @@ package final class BackupUnpacker: @unchecked Sendable {
     ///
     /// - Parameter directory: the absolute path of an empty directory.
     package init(
-        into directory: String, _ programs: MariaDBPrograms, logPath: String, stop: StopRequest = StopRequest()
+        into directory: String,
+        _ programs: MariaDBPrograms,
+        logPath: String,
+        stop: StopRequest = StopRequest()
     ) throws(MariaDBServerError) {
         let command: ProcessCommand = ProcessCommand(try programs.mbstream(), ["-x", "-C", directory], in: directory)
         self.directory = directory
@@ -76,8 +79,8 @@ package final class BackupUnpacker: @unchecked Sendable {
         return true
     }
 
-    /// Quotes the encryption plugin's values in the backup's option file. mariadb-backup writes them bare, and then takes `#` in a password for
-    /// a comment.
+    /// Quotes the encryption plugin's values in the backup's option file. mariadb-backup writes them bare, and then
+    /// takes `#` in a password for a comment.
     private func quoteStoredOptions() throws(MariaDBServerError) {
         let path: String = directory + "/backup-my.cnf"
         guard let bytes = try? FileIO.readAll(path, bytesMax: 1 << 20) else { return }
@@ -97,15 +100,21 @@ package final class BackupUnpacker: @unchecked Sendable {
 
     /// Returns the series of the server that was copied.
     private static func series(inInfo info: [UInt8]) -> ServerSeries? {
-        String(decoding: info, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last.flatMap { ServerSeries(version: $0.1) }
+        String(decoding: info, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last.flatMap {
+            ServerSeries(version: $0.1)
+        }
     }
 
     /// Runs crash recovery on the files. It throws if they are of a newer series than the installed one.
     @discardableResult package func prepare() throws(MariaDBServerError) -> Bool {
         let log: ServerLog = try ServerLog(replacing: logPath)
         let info: [UInt8] =
-            ["mariadb_backup_info", "xtrabackup_info"].compactMap { System.read(directory + "/" + $0, bytesMax: 1 << 20) }.first ?? []
-        if let installed = programs.series() { try SeriesRecord.prepare(directory, for: installed, lastRun: Self.series(inInfo: info)) }
+            ["mariadb_backup_info", "xtrabackup_info"].compactMap {
+                System.read(directory + "/" + $0, bytesMax: 1 << 20)
+            }.first ?? []
+        if let installed = programs.series() {
+            try SeriesRecord.prepare(directory, for: installed, lastRun: Self.series(inInfo: info))
+        }
         try quoteStoredOptions()
         // The backup's own option file specifies the page size and the layout of the system tablespace.
         let arguments: [String] = [

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The files in the node's data directory that track snapshot loads into an external server. Every call blocks on disk I/O.
+/// The files in the node's data directory that track snapshot loads into an external server. Every call blocks on disk
+/// I/O.
 package struct ExternalFiles: Sendable {
     /// The known origin of the server's databases.
     package enum Origin: String, Sendable {
@@ -16,13 +17,20 @@ package struct ExternalFiles: Sendable {
     /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(MariaDBServerError) { paths = try ServerPaths(directory: directory) }
 
-    /// Returns nil if the origin is unknown, and throws if the file has unexpected content. No bit flip can turn one valid value into the other.
+    /// Returns nil if the origin is unknown, and throws if the file has unexpected content. No bit flip can turn one
+    /// valid value into the other.
     package func readOrigin() throws(MariaDBServerError) -> Origin? {
         guard System.exists(paths.originFile) else { return nil }
-        let text = String(decoding: System.read(paths.originFile, bytesMax: Self.originFileBytesMax) ?? [], as: UTF8.self)
+        let text = String(
+            decoding: System.read(paths.originFile, bytesMax: Self.originFileBytesMax) ?? [],
+            as: UTF8.self
+        )
         guard text.last == "\n", let origin = Origin(rawValue: String(text.dropLast())) else {
             throw .snapshotUnusable(
-                "\(paths.originFile) is damaged: write `cluster` to it if the external server's databases came from the cluster, else `own`, and restart"
+                """
+                \(paths.originFile) is damaged: write `cluster` to it if the external server's databases came from the \
+                cluster, else `own`, and restart
+                """
             )
         }
         return origin
@@ -47,7 +55,11 @@ package struct ExternalFiles: Sendable {
         let position = try PositionFile.read(paths.loadMarkerFile)
         guard System.exists(paths.spoolFile) else {
             throw .snapshotUnusable(
-                "\(paths.spoolFile) is gone; remove \(paths.loadMarkerFile) and every database of the external server, and start again")
+                """
+                \(paths.spoolFile) is gone; remove \(paths.loadMarkerFile) and every database of the external server, \
+                and start again
+                """
+            )
         }
         return position
     }

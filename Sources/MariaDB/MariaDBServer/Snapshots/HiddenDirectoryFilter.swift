@@ -1,7 +1,7 @@
 /// Removes the files of hidden directories, such as `.cache`, from a stream of `mariadb-backup`.
 ///
-/// That program copies every directory as a database, but `mbstream` stops at a path that begins with a dot. No database has such a
-/// directory, because the server encodes a dot in a name.
+/// That program copies every directory as a database, but `mbstream` stops at a path that begins with a dot. No
+/// database has such a directory, because the server encodes a dot in a name.
 ///
 /// Source: extra/mariabackup/xbstream_read.cc of MariaDB Server.
 struct HiddenDirectoryFilter {
@@ -15,9 +15,11 @@ struct HiddenDirectoryFilter {
     /// The magic number, the flags, the kind, and the length of the path.
     private static let fixedBytes: Int = 14
     private static let pathBytesMax: Int = 512
-    /// For each kind of chunk: the bytes between its path and its payload, and how many of them give the payload's length.
+    /// For each kind of chunk: the bytes between its path and its payload, and how many of them give the payload's
+    /// length.
     private static let layouts: [UInt8: (bytes: Int, lengthBytes: Int)] = [
-        UInt8(ascii: "P"): (20, 8), UInt8(ascii: "R"): (4, 4), UInt8(ascii: "S"): (8, 0), UInt8(ascii: "D"): (0, 0), UInt8(ascii: "E"): (0, 0),
+        UInt8(ascii: "P"): (20, 8), UInt8(ascii: "R"): (4, 4), UInt8(ascii: "S"): (8, 0), UInt8(ascii: "D"): (0, 0),
+        UInt8(ascii: "E"): (0, 0),
     ]
 
     private var state: State = .header
@@ -52,14 +54,18 @@ struct HiddenDirectoryFilter {
 
     /// Returns nil while the header is incomplete.
     private func stateAfterHeader() -> State? {
-        func number(at offset: Int, bytes: Int) -> UInt64 { header[offset..<offset + bytes].reversed().reduce(0) { $0 << 8 | UInt64($1) } }
+        func number(at offset: Int, bytes: Int) -> UInt64 {
+            header[offset..<offset + bytes].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+        }
         guard header.count >= Self.fixedBytes else { return nil }
         let pathBytes: Int = Int(number(at: 10, bytes: 4))
-        guard header.starts(with: "XBSTCK01".utf8), pathBytes < Self.pathBytesMax, let layout = Self.layouts[header[9]] else { return .passing }
+        guard header.starts(with: "XBSTCK01".utf8), pathBytes < Self.pathBytesMax, let layout = Self.layouts[header[9]]
+        else { return .passing }
         let pathEnd: Int = Self.fixedBytes + pathBytes
         guard header.count == pathEnd + layout.bytes else { return nil }
         let path: ArraySlice<UInt8> = header[Self.fixedBytes..<pathEnd]
-        let isHidden: Bool = path.first == UInt8(ascii: ".") && !path.starts(with: "./".utf8) && !path.starts(with: "../".utf8)
+        let isHidden: Bool =
+            path.first == UInt8(ascii: ".") && !path.starts(with: "./".utf8) && !path.starts(with: "../".utf8)
         return .payload(bytesLeft: Int(clamping: number(at: pathEnd, bytes: layout.lengthBytes)), isKept: !isHidden)
     }
 }

@@ -4,10 +4,10 @@ import Glibc
 /// Installs a physical snapshot's files as the database's files.
 ///
 ///     mariadb.receiving ──► mariadb, with marker    the incoming snapshot, on which the server then starts
-///     mariadb           ──► mariadb.before          the old files, which acceptInstalled() gives up and undoInstall() restores
+///     mariadb           ──► mariadb.before          the old files, until acceptInstalled() or undoInstall()
 ///
-/// `installIncoming()` does both renames. The marker file holds the snapshot's position until the server has stored it. The marker is inside
-/// the snapshot's directory, so one rename moves both. Every call blocks on disk I/O.
+/// `installIncoming()` does both renames. The marker file holds the snapshot's position until the server has stored it.
+/// The marker is inside the snapshot's directory, so one rename moves both. Every call blocks on disk I/O.
 package struct SnapshotFiles: Sendable {
     private static let markerName = "ddbnode.snapshot"
 
@@ -20,14 +20,17 @@ package struct SnapshotFiles: Sendable {
 
     private var markerPath: String { paths.dataDirectory + "/" + Self.markerName }
 
-    /// Restores a consistent state after a crash. No server may be running on the files and no snapshot may be in progress.
+    /// Restores a consistent state after a crash. No server may be running on the files and no snapshot may be in
+    /// progress.
     func recoverAfterCrash() throws(MariaDBServerError) {
         try System.removeTree(paths.incomingSnapshotDirectory)
         try System.removeTree(paths.snapshotWorkDirectory)
         guard System.exists(paths.replacedDataDirectory) else { return }
         if !System.exists(paths.dataDirectory) {
             // The crash happened between the two renames in `installIncoming()`.
-            try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) }
+            try System.call("rename", paths.replacedDataDirectory) {
+                rename(paths.replacedDataDirectory, paths.dataDirectory)
+            }
             try System.syncFileSystem(of: paths.nodeDirectory)
         } else if !System.exists(markerPath) {
             try System.removeTree(paths.replacedDataDirectory)
@@ -52,12 +55,16 @@ package struct SnapshotFiles: Sendable {
     package func installIncoming() throws(MariaDBServerError) {
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        guard System.exists(paths.incomingSnapshotDirectory + "/" + Self.markerName) else { throw .snapshotUnusable("it is incomplete") }
+        guard System.exists(paths.incomingSnapshotDirectory + "/" + Self.markerName) else {
+            throw .snapshotUnusable("it is incomplete")
+        }
         try System.removeTree(paths.replacedDataDirectory)
         if System.exists(paths.dataDirectory) {
             try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.replacedDataDirectory) }
         }
-        try System.call("rename", paths.incomingSnapshotDirectory) { rename(paths.incomingSnapshotDirectory, paths.dataDirectory) }
+        try System.call("rename", paths.incomingSnapshotDirectory) {
+            rename(paths.incomingSnapshotDirectory, paths.dataDirectory)
+        }
         try System.syncFileSystem(of: paths.nodeDirectory)
     }
 
@@ -70,7 +77,9 @@ package struct SnapshotFiles: Sendable {
         try System.removeTree(paths.incomingSnapshotDirectory)
         try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.incomingSnapshotDirectory) }
         if System.exists(paths.replacedDataDirectory) {
-            try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) }
+            try System.call("rename", paths.replacedDataDirectory) {
+                rename(paths.replacedDataDirectory, paths.dataDirectory)
+            }
         }
         try System.syncFileSystem(of: paths.nodeDirectory)
         try System.removeTree(paths.incomingSnapshotDirectory)

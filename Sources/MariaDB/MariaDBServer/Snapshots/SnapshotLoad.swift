@@ -1,8 +1,8 @@
 import Glibc
 import SystemIO
 
-/// Loads a spooled logical snapshot into a server with the command-line client and binary logging disabled. Call `start()` once.
-/// `cancel()`, or releasing the instance, kills the client. All work runs on a dedicated thread.
+/// Loads a spooled logical snapshot into a server with the command-line client and binary logging disabled. Call
+/// `start()` once. `cancel()`, or releasing the instance, kills the client. All work runs on a dedicated thread.
 package final class SnapshotLoad: Sendable {
     private let dataDirectory: String
     private let programs: MariaDBPrograms
@@ -13,7 +13,12 @@ package final class SnapshotLoad: Sendable {
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEnd: called on the load's thread with the error, or nil on success. Not called after `cancel()`.
-    package init(directory: String, programs: MariaDBPrograms, _ login: ServerLogin, onEnd: @escaping @Sendable (MariaDBServerError?) -> Void) {
+    package init(
+        directory: String,
+        programs: MariaDBPrograms,
+        _ login: ServerLogin,
+        onEnd: @escaping @Sendable (MariaDBServerError?) -> Void
+    ) {
         self.dataDirectory = directory
         self.programs = programs
         self.login = login
@@ -25,13 +30,15 @@ package final class SnapshotLoad: Sendable {
     package func cancel() { stopRequest.signal() }
 
     package func start() {
-        SystemThread.run(failed: onEnd) { [dataDirectory, programs, login, stopRequest, onEnd] () throws(MariaDBServerError) in
+        SystemThread.run(failed: onEnd) {
+            [dataDirectory, programs, login, stopRequest, onEnd] () throws(MariaDBServerError) in
             if try Self.run(dataDirectory, programs, login, stopRequest) { onEnd(nil) }
         }
     }
 
     /// Returns false if a stop was requested.
-    private static func run(_ directory: String, _ programs: MariaDBPrograms, _ login: ServerLogin, _ stop: StopRequest) throws(MariaDBServerError)
+    private static func run(_ directory: String, _ programs: MariaDBPrograms, _ login: ServerLogin, _ stop: StopRequest)
+        throws(MariaDBServerError)
         -> Bool
     {
         let paths = try ServerPaths(directory: directory)
@@ -49,10 +56,16 @@ package final class SnapshotLoad: Sendable {
             "--defaults-file=\(file)", "--batch", "--binary-mode", "--skip-reconnect", "--max-allowed-packet=1G",
             "--default-character-set=utf8mb4", "--init-command=SET SESSION sql_log_bin=0, max_statement_time=0",
         ]
-        let child = try System.start(ProcessCommand(program, arguments, in: paths.snapshotWorkDirectory), input: input.descriptor, log: log)
+        let child = try System.start(
+            ProcessCommand(program, arguments, in: paths.snapshotWorkDirectory),
+            input: input.descriptor,
+            log: log
+        )
         input.close()
         guard let exit = child.finish(stop: stop) else { return false }
-        guard exit.isSuccess else { throw .snapshotFailed(program: "mariadb", how: "\(exit)", lastLogLines: log.lastLines()) }
+        guard exit.isSuccess else {
+            throw .snapshotFailed(program: "mariadb", how: "\(exit)", lastLogLines: log.lastLines())
+        }
         return true
     }
 }

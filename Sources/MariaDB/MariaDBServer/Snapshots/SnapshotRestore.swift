@@ -6,8 +6,9 @@ import SystemIO
 /// Restores a physical snapshot stream into a directory alongside the current database: unpacks it, verifies it, runs
 /// `mariadb-backup --prepare` and leaves it ready for `SnapshotFiles.installIncoming()`.
 ///
-/// An instance is single-use: call `start()`, `receive()` for each piece, then `finish()`, or `cancel()` at any time. Pieces are buffered in
-/// memory until `consumedBytes` reports them, so the caller must apply backpressure. All work runs on a dedicated thread.
+/// An instance is single-use: call `start()`, `receive()` for each piece, then `finish()`, or `cancel()` at any time.
+/// Pieces are buffered in memory until `consumedBytes` reports them, so the caller must apply backpressure. All work
+/// runs on a dedicated thread.
 package final class SnapshotRestore: Sendable {
     package enum Event: Sendable, Equatable {
         /// The total so far, counted from the start of the stream.
@@ -25,8 +26,9 @@ package final class SnapshotRestore: Sendable {
         case finish(SnapshotSummary)
     }
 
-    /// The number of bytes after which writeback is started. Otherwise the kernel would start much later, and the final sync would wait for all
-    /// the data. The interval grows with the number of files, because each round visits all of them.
+    /// The number of bytes after which writeback is started. Otherwise the kernel would start much later, and the final
+    /// sync would wait for all the data. The interval grows with the number of files, because each round visits all of
+    /// them.
     private static let writebackIntervalBytes: UInt64 = 64 << 20
     private static let writebackBytesPerFile: UInt64 = 64 << 10
 
@@ -45,7 +47,12 @@ package final class SnapshotRestore: Sendable {
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEvent: called on the restore's thread. It must not block.
-    package init(directory: String, programs: MariaDBPrograms, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
+    package init(
+        directory: String,
+        programs: MariaDBPrograms,
+        digest: any StreamDigest,
+        onEvent: @escaping @Sendable (Event) -> Void
+    ) {
         self.dataDirectory = directory
         self.programs = programs
         self.digest = digest
@@ -58,7 +65,14 @@ package final class SnapshotRestore: Sendable {
         SystemThread.run(failed: { [onEvent] in onEvent(.failed($0)) }) {
             [dataDirectory, programs, digest, stopRequest, inbox, onEvent] () throws(MariaDBServerError) in
             let files: SnapshotFiles = try SnapshotFiles(directory: dataDirectory)
-            try RestoreTask(files: files, programs: programs, digest: digest, stopRequest: stopRequest, inbox: inbox, report: onEvent).run()
+            try RestoreTask(
+                files: files,
+                programs: programs,
+                digest: digest,
+                stopRequest: stopRequest,
+                inbox: inbox,
+                report: onEvent
+            ).run()
         }
     }
 
@@ -114,7 +128,9 @@ package final class SnapshotRestore: Sendable {
                     taken += UInt64(piece.count)
                     if taken >= writesOutAt {
                         let files = UInt64(System.startWriteback(of: paths.incomingSnapshotDirectory))
-                        writesOutAt = taken + max(SnapshotRestore.writebackIntervalBytes, files * SnapshotRestore.writebackBytesPerFile)
+                        writesOutAt =
+                            taken
+                            + max(SnapshotRestore.writebackIntervalBytes, files * SnapshotRestore.writebackBytesPerFile)
                     }
                     report(.consumedBytes(taken))
                 }
@@ -122,10 +138,15 @@ package final class SnapshotRestore: Sendable {
             return nil
         }
 
-        /// Returns the summary of the complete snapshot, or nil if a stop was requested. Its programs have ended either way.
+        /// Returns the summary of the complete snapshot, or nil if a stop was requested. Its programs have ended either
+        /// way.
         private func restore() throws(MariaDBServerError) -> SnapshotSummary? {
             let unpacker: BackupUnpacker = try BackupUnpacker(
-                into: paths.incomingSnapshotDirectory, programs, logPath: paths.snapshotLogFile, stop: stopRequest)
+                into: paths.incomingSnapshotDirectory,
+                programs,
+                logPath: paths.snapshotLogFile,
+                stop: stopRequest
+            )
             guard let summary = try unpack(with: unpacker) else { return nil }
             report(.preparing)
             guard try unpacker.prepare() else { return nil }
@@ -136,7 +157,9 @@ package final class SnapshotRestore: Sendable {
             guard let position = SnapshotLog.position(info: String(decoding: file ?? [], as: UTF8.self)) else {
                 throw .snapshotUnusable("mariadb-backup left no binlog position in it")
             }
-            guard position == summary.position else { throw .snapshotUnusable("it is at \(position), not at \(summary.position)") }
+            guard position == summary.position else {
+                throw .snapshotUnusable("it is at \(position), not at \(summary.position)")
+            }
             try files.finalizeIncoming(position)
             return stopRequest.isRequested ? nil : summary
         }

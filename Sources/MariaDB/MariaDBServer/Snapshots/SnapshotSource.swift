@@ -18,7 +18,8 @@ package struct SnapshotSourceOptions: Sendable {
     package var login: ServerLogin
     package var kind = Kind.physical
     package var programs: MariaDBPrograms = MariaDBPrograms(server: nil)
-    /// A replica's position is exact only while it applies nothing. If true, mariadb-backup stops the apply thread and restarts it at the end.
+    /// A replica's position is exact only while it applies nothing. If true, mariadb-backup stops the apply thread and
+    /// restarts it at the end.
     package var isReplica = false
     /// The number of files that are copied concurrently.
     package var copyThreadCount = 2
@@ -29,12 +30,12 @@ package struct SnapshotSourceOptions: Sendable {
     }
 }
 
-/// Streams a snapshot of the running server. A physical snapshot (mariadb-backup) is consistent as of the end of the copy, and a logical
-/// one (mariadb-dump) as of its start.
+/// Streams a snapshot of the running server. A physical snapshot (mariadb-backup) is consistent as of the end of the
+/// copy, and a logical one (mariadb-dump) as of its start.
 ///
-/// An instance is single-use: call `start()`, then `requestNextPiece()` until `finished` or `failed`. Pieces are read on demand, so a slow
-/// consumer blocks the program on its pipe. All work runs on a dedicated thread. Releasing the instance kills the program.
-/// Sources: https://mariadb.com/kb/en/mariabackup/ https://mariadb.com/kb/en/mariadb-dump/
+/// An instance is single-use: call `start()`, then `requestNextPiece()` until `finished` or `failed`. Pieces are read
+/// on demand, so a slow consumer blocks the program on its pipe. All work runs on a dedicated thread. Releasing the
+/// instance kills the program. Sources: https://mariadb.com/kb/en/mariabackup/ https://mariadb.com/kb/en/mariadb-dump/
 package final class SnapshotSource: Sendable {
     package enum Event: Sendable, Equatable {
         /// The response to one `requestNextPiece()`. Never empty.
@@ -55,7 +56,11 @@ package final class SnapshotSource: Sendable {
     private let pieceRequests = CancellableSemaphore()
 
     /// - Parameter onEvent: called on the source's thread. It must not block.
-    package init(_ options: SnapshotSourceOptions, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
+    package init(
+        _ options: SnapshotSourceOptions,
+        digest: any StreamDigest,
+        onEvent: @escaping @Sendable (Event) -> Void
+    ) {
         self.options = options
         self.digest = digest
         self.onEvent = onEvent
@@ -63,12 +68,15 @@ package final class SnapshotSource: Sendable {
 
     deinit { stopRequest.signal() }
 
-    /// Estimates a physical snapshot's size from the table and system files, excluding the redo log that is written during the copy.
-    /// Returns nil for a logical snapshot. It visits every file, so it must not run on an event loop.
+    /// Estimates a physical snapshot's size from the table and system files, excluding the redo log that is written
+    /// during the copy. Returns nil for a logical snapshot. It visits every file, so it must not run on an event loop.
     package static func expectedBytes(_ options: SnapshotSourceOptions) -> UInt64? {
-        guard options.kind == .physical, let data = try? ServerPaths(directory: options.dataDirectory).dataDirectory else { return nil }
+        guard options.kind == .physical, let data = try? ServerPaths(directory: options.dataDirectory).dataDirectory
+        else { return nil }
         return System.entries(of: data).reduce(0) { sum, name in
-            let isCopied = FileTree.isDirectory(data + "/" + name) || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
+            let isCopied =
+                FileTree.isDirectory(data + "/" + name)
+                || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
             return sum + (isCopied ? System.treeBytes(data + "/" + name) : 0)
         }
     }
@@ -81,7 +89,8 @@ package final class SnapshotSource: Sendable {
         let asked = pieceRequests
         let onEvent = onEvent
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(MariaDBServerError) in
-            try SnapshotCopy(options: options, digest: digest, stopRequest: stop, pieceRequests: asked, report: onEvent).run()
+            try SnapshotCopy(options: options, digest: digest, stopRequest: stop, pieceRequests: asked, report: onEvent)
+                .run()
         }
     }
 
@@ -112,7 +121,10 @@ package final class SnapshotSource: Sendable {
             let log = try ServerLog(replacing: paths.snapshotLogFile)
             let pipe = try System.makePipe(bytes: SnapshotSource.pipeCapacityBytes)
             let child = try System.start(
-                ProcessCommand(program, arguments(paths, login), in: paths.snapshotWorkDirectory), output: pipe.writing.descriptor, log: log)
+                ProcessCommand(program, arguments(paths, login), in: paths.snapshotWorkDirectory),
+                output: pipe.writing.descriptor,
+                log: log
+            )
             pipe.writing.close()
             pipe.reading.makeNonBlocking()
             var tail = DumpTail()
@@ -129,8 +141,8 @@ package final class SnapshotSource: Sendable {
             switch options.kind {
             case .physical:
                 [
-                    "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)",
-                    "--target-dir=\(paths.snapshotWorkDirectory)",
+                    "--defaults-file=\(login)", "--backup", "--stream=mbstream",
+                    "--parallel=\(options.copyThreadCount)", "--target-dir=\(paths.snapshotWorkDirectory)",
                     "--tmpdir=\(paths.snapshotWorkDirectory)",
                 ] + (options.isReplica ? ["--safe-slave-backup"] : [])
             case .logical: ["--defaults-file=\(login)"] + DumpTail.dumpArguments
@@ -139,15 +151,21 @@ package final class SnapshotSource: Sendable {
 
         private func backupPosition(_ log: ServerLog, _ exit: ProcessExit) throws(MariaDBServerError) -> Position {
             try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --backup", exit: exit)
-            guard let position = SnapshotLog.position(log) else { throw .snapshotUnusable("mariadb-backup reported no binlog position") }
+            guard let position = SnapshotLog.position(log) else {
+                throw .snapshotUnusable("mariadb-backup reported no binlog position")
+            }
             return position
         }
 
-        private func dumpPosition(_ log: ServerLog, _ exit: ProcessExit, _ tail: DumpTail) throws(MariaDBServerError) -> Position {
+        private func dumpPosition(_ log: ServerLog, _ exit: ProcessExit, _ tail: DumpTail) throws(MariaDBServerError)
+            -> Position
+        {
             guard exit.isSuccess else {
                 throw .snapshotFailed(program: "mariadb-dump", how: "\(exit)", lastLogLines: log.lastLines())
             }
-            guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker") }
+            guard let position = tail.position else {
+                throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker")
+            }
             return position
         }
 
@@ -161,7 +179,8 @@ package final class SnapshotSource: Sendable {
                 var piece: [UInt8] = []
                 while piece.isEmpty {
                     // The filter may add the beginning of a header that it has held back.
-                    guard let count = try fill(.init(rebasing: buffer.dropLast(filter.remainder.count)), from: pipe) else { return nil }
+                    guard let count = try fill(.init(rebasing: buffer.dropLast(filter.remainder.count)), from: pipe)
+                    else { return nil }
                     // The stream has ended. `run()` answers this last request with the `finished` or `failed` event.
                     guard count > 0 else { return total }
                     let bytes: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: buffer[..<count])
@@ -177,12 +196,19 @@ package final class SnapshotSource: Sendable {
             return nil
         }
 
-        /// Returns the number of bytes, which is smaller than the buffer only at the end of the stream, or nil if a stop was requested.
-        private func fill(_ buffer: UnsafeMutableRawBufferPointer, from pipe: PipeEnd) throws(MariaDBServerError) -> Int? {
+        /// Returns the number of bytes, which is smaller than the buffer only at the end of the stream, or nil if a
+        /// stop was requested.
+        private func fill(_ buffer: UnsafeMutableRawBufferPointer, from pipe: PipeEnd) throws(MariaDBServerError)
+            -> Int?
+        {
             var filled: Int = 0
             while filled < buffer.count {
                 let rest: UnsafeMutableRawBufferPointer = UnsafeMutableRawBufferPointer(rebasing: buffer[filled...])
-                switch try System.attempt("read from", "a pipe", { () throws(SystemError) in try pipe.read(into: rest, stop: stopRequest) }) {
+                switch try System.attempt(
+                    "read from",
+                    "a pipe",
+                    { () throws(SystemError) in try pipe.read(into: rest, stop: stopRequest) }
+                ) {
                 case .transferred(let count): filled += count
                 case .stopRequested: return nil
                 case .otherEndClosed: return filled

@@ -22,7 +22,9 @@ import Telemetry
 
 /// Carries out every `AdminCommand`.
 @LoopActor final class ClusterAdmin: AdminHandler {
-    private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [unowned self] in nodeInspector.run($0) }
+    private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [unowned self] in
+        nodeInspector.run($0)
+    }
     private unowned let node: any NodeServices
     private let database: DatabaseSupervisor
     private let changes: MasterChanges
@@ -34,8 +36,13 @@ import Telemetry
     private var verifications: [UInt64: VerifyRun] = [:]
 
     init(
-        _ node: any NodeServices, _ database: DatabaseSupervisor, _ changes: MasterChanges, _ reporter: NodeReporter, _ gateways: GatewayService,
-        _ follower: ConfigurationFollower, _ leader: ConfigurationLeader
+        _ node: any NodeServices,
+        _ database: DatabaseSupervisor,
+        _ changes: MasterChanges,
+        _ reporter: NodeReporter,
+        _ gateways: GatewayService,
+        _ follower: ConfigurationFollower,
+        _ leader: ConfigurationLeader
     ) {
         (self.follower, self.leader) = (follower, leader)
         self.node = node
@@ -49,7 +56,12 @@ import Telemetry
 
     var relay: CommandRelay { CommandRelay(context: context, elections: node.elections, handler: self) }
     private var nodeInspector: NodeInspector {
-        NodeInspector(context: context, keeper: node.configuration, tester: node.repositoryTester, address: node.elections.address(of:))
+        NodeInspector(
+            context: context,
+            keeper: node.configuration,
+            tester: node.repositoryTester,
+            address: node.elections.address(of:)
+        )
     }
     private var tokens: TokenIssuer { TokenIssuer(context: context, source: node.configuration.resolver.source) }
 
@@ -57,27 +69,56 @@ import Telemetry
         do throws(ReplyError) {
             switch command {
             case .status: done(.success(.status(reporter.statusFields)))
-            case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.sharedState.replicas.sortedByServerID)))
+            case .nodes:
+                done(.success(.nodes(node.roles.nodes(), replicas: node.clients.sharedState.replicas.sortedByServerID)))
             case .events:
                 done(
                     .success(
-                        .table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
-            case .digests: node.monitor.digestsFetcher.get { done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0)))) }
-            case .sessions: node.monitor.sessionsFetcher.get { done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0)))) }
+                        .table(
+                            AdminTable(
+                                ["time", "event", "details"],
+                                AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }
+                            )
+                        )
+                    )
+                )
+            case .digests:
+                node.monitor.digestsFetcher.get {
+                    done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0))))
+                }
+            case .sessions:
+                node.monitor.sessionsFetcher.get {
+                    done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0))))
+                }
             case .settings: done(.success(.table(database.globals.table)))
             case .verify(let scope): try verify(scope, client: sender.number, done: done)
             case .overview:
-                node.monitor.clusterSummaryFetcher.get { done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows)))) }
-            case .history: node.monitor.eventsFetcher.get { done(.success(.table(AdminTable(Incident.columnNames, Monitor.historyRows($0))))) }
+                node.monitor.clusterSummaryFetcher.get {
+                    done(.success(.table(AdminTable(["node", "name", "value"], $0.overview.rows))))
+                }
+            case .history:
+                node.monitor.eventsFetcher.get {
+                    done(.success(.table(AdminTable(Incident.columnNames, Monitor.historyRows($0)))))
+                }
             case .inspect: inspector.get { done(.success(.table($0.table))) }
             case .reach(let address):
                 nodeInspector.reach(address) { reason in
-                    done(.success(.presented(.fields([.text("reached", reason == nil ? "yes" : "no"), .text("why", reason ?? "-")]))))
+                    done(
+                        .success(
+                            .presented(
+                                .fields([.text("reached", reason == nil ? "yes" : "no"), .text("why", reason ?? "-")])
+                            )
+                        )
+                    )
                 }
-            case .createToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: false)))
-            case .createGatewayToken(let seconds): done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: true)))
+            case .createToken(let seconds):
+                done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: false)))
+            case .createGatewayToken(let seconds):
+                done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: true)))
             case .revokeGatewayKey(let id):
-                try gateways.revokeKey(id) { done($0.map { .failure($0) } ?? .success(.presented(.fields([.text("revoked", id)])))) }
+                try gateways.revokeKey(id) {
+                    done($0.map { .failure($0) } ?? .success(.presented(.fields([.text("revoked", id)]))))
+                }
             case .listTokens: done(.success(try tokens.list()))
             case .revokeToken(let id): done(.success(try tokens.revoke(id)))
             case .redeemToken(let request):
@@ -85,15 +126,22 @@ import Telemetry
                 done(.success(try tokens.redeem(request, master: master, databaseVersion: database.version)))
             case .control(let request): try perform(request, for: sender, done: done)
             case .released(let request, _):
-                try perform(request, for: sender) { done($0.map { if case .control(let reply) = $0 { .table(reply.releasedTable) } else { $0 } }) }
+                try perform(request, for: sender) {
+                    done($0.map { if case .control(let reply) = $0 { .table(reply.releasedTable) } else { $0 } })
+                }
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)
             case .setVote(let id, let votes):
                 guard let master = node.roles.current.master else {
-                    throw ReplyError(.notMaster, "only the master changes votes; it is at \(node.roles.masterDescription)")
+                    throw ReplyError(
+                        .notMaster,
+                        "only the master changes votes; it is at \(node.roles.masterDescription)"
+                    )
                 }
                 let fields: [ReplyField] = [.number("node", UInt64(id.rawValue)), .text("vote", votes ? "on" : "off")]
-                try master.setVote(of: id, to: votes) { done($0.map { .failure($0) } ?? .success(.presented(.fields(fields)))) }
+                try master.setVote(of: id, to: votes) {
+                    done($0.map { .failure($0) } ?? .success(.presented(.fields(fields))))
+                }
             case .rebuild: done(.success(try rebuild()))
             case .promote(let force): try changes.promote(force: force, done: done)
             case .promoteAfterSiteLoss: try changes.promote(force: true, isFinal: true, done: done)
@@ -121,17 +169,38 @@ import Telemetry
     private func perform(_ request: AdminRequest, for sender: AdminSender, done: @escaping Done) throws(ReplyError) {
         switch request {
         case .features: done(.success(.control(.features(Feature.all))))
-        case .upgradeState: done(.success(.control(.upgradeState(record: context.upgradeRecord, origin: context.database.server?.files?.origin))))
-        case .sessions: node.monitor.activity.sessionsFetcher.get { done(.success(.control(.sessions($0.rows, gaps: $0.gaps)))) }
+        case .upgradeState:
+            done(
+                .success(
+                    .control(
+                        .upgradeState(record: context.upgradeRecord, origin: context.database.server?.files?.origin)
+                    )
+                )
+            )
+        case .sessions:
+            node.monitor.activity.sessionsFetcher.get { done(.success(.control(.sessions($0.rows, gaps: $0.gaps)))) }
         case .activity(let since, let until):
-            node.monitor.activity.report(since: since.seconds, until: until.seconds) { done($0.map { .control(.activity($0)) }) }
+            node.monitor.activity.report(since: since.seconds, until: until.seconds) {
+                done($0.map { .control(.activity($0)) })
+            }
         case .importing(let request): try node.importKeeper.perform(request, done: done)
         case .backup(let request): done(.success(.control(try node.backup.perform(request))))
         case .rotate(let action, let secret):
-            done(.success(.control(try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways).perform(action, secret))))
+            done(
+                .success(
+                    .control(
+                        try CredentialRotation(context: context, keeper: node.configuration, gateways: gateways)
+                            .perform(action, secret)
+                    )
+                )
+            )
         case .config(let request):
             if case .check = request { follower.forbidRestart() }
-            let commands: ConfigRequestHandler = ConfigRequestHandler(node: node, globals: database.globals, leader: leader)
+            let commands: ConfigRequestHandler = ConfigRequestHandler(
+                node: node,
+                globals: database.globals,
+                leader: leader
+            )
             try commands.perform(request, by: sender.auditName) { done($0.map { .control($0) }) }
         }
     }
@@ -149,17 +218,21 @@ import Telemetry
         let run = node.verifier.startRun(scope) { [self] outcome in
             verifications[client] = nil
             done(
-                outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columnNames, outcome.tableRows, at: outcome.position)))
+                outcome.error.map { .failure($0) }
+                    ?? .success(.table(AdminTable(VerifyOutcome.columnNames, outcome.tableRows, at: outcome.position)))
             )
         }
-        guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status shows the progress") }
+        guard let run else {
+            throw ReplyError(.verifyRunning, "this node is verifying already; .status shows the progress")
+        }
         verifications[client] = run
     }
 
     private func remove(_ id: NodeID, done: @escaping Done) throws(ReplyError) {
         switch node.roles.current {
         case .master(let master): master.remove(id) { done($0.map { .removed(id, $0.address) }) }
-        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.roles.masterDescription)")
+        case .slave, .witness:
+            throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.roles.masterDescription)")
         case .none: throw .starting
         }
     }
@@ -171,7 +244,10 @@ import Telemetry
             return .rebuildBegun(from: context.appliedPosition.value)
         case .witness: throw ReplyError(.badRequest, "a witness has no database that could be rebuilt")
         case .master where node.roles.isMaster:
-            throw ReplyError(.badRequest, "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here")
+            throw ReplyError(
+                .badRequest,
+                "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here"
+            )
         case .master, .none: throw ReplyError(.notReady, "this node is starting, or was just elected; see .status")
         }
     }

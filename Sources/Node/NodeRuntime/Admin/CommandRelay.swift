@@ -20,7 +20,13 @@ import TextProtocol
     let elections: ElectionDriver
     let handler: any AdminHandler
 
-    func send(_ command: AdminCommand, to id: NodeID, for sender: AdminSender, withinMs: Int? = nil, done: @escaping AdminHandler.Done) {
+    func send(
+        _ command: AdminCommand,
+        to id: NodeID,
+        for sender: AdminSender,
+        withinMs: Int? = nil,
+        done: @escaping AdminHandler.Done
+    ) {
         if id == context.id { return run(command, for: sender, done: done) }
         guard let member = context.membership.memberSet.member(id), let line = command.relayableLine else {
             return done(.failure(ReplyError(.unknownNode, "the cluster has no node \(id); .nodes lists its nodes")))
@@ -35,16 +41,34 @@ import TextProtocol
             switch reply {
             case .command(let presentation)?: done(.success(.presented(presentation)))
             case .admin(let reply)?: done(.success(.control(reply)))
-            case .refused(let code, let message)?: done(.failure(ReplyError(ProtocolErrorCode(rawValue: code) ?? .notReady, message)))
-            default: done(.failure(ReplyError(.notReady, "node \(id) at \(address) did not answer: it is down, or its release lacks this command")))
+            case .refused(let code, let message)?:
+                done(.failure(ReplyError(ProtocolErrorCode(rawValue: code) ?? .notReady, message)))
+            default:
+                done(
+                    .failure(
+                        ReplyError(
+                            .notReady,
+                            "node \(id) at \(address) did not answer: it is down, or its release lacks this command"
+                        )
+                    )
+                )
             }
         }
     }
 
     /// Runs a command for another member, which has checked the operator's privileges.
-    func serve(_ command: AdminCommand?, of operatorName: String, done: @escaping @LoopActor @Sendable (PeerReply) -> Void) {
+    func serve(
+        _ command: AdminCommand?,
+        of operatorName: String,
+        done: @escaping @LoopActor @Sendable (PeerReply) -> Void
+    ) {
         guard let command else {
-            return done(.refused(code: ProtocolErrorCode.unknownCommand.rawValue, message: "node \(context.id) does not know that command"))
+            return done(
+                .refused(
+                    code: ProtocolErrorCode.unknownCommand.rawValue,
+                    message: "node \(context.id) does not know that command"
+                )
+            )
         }
         run(command, for: AdminSender(number: 0, auditName: operatorName)) { [log = context.log] result in
             if let text = command.auditText {
@@ -63,7 +87,14 @@ import TextProtocol
 
     private func run(_ command: AdminCommand, for sender: AdminSender, done: @escaping AdminHandler.Done) {
         if command.requiresDatabase, context.isWitness || context.directory.state.isRemoved {
-            return done(.failure(ReplyError(.badRequest, "node \(context.id) serves no data, which this command needs; send it to another node")))
+            return done(
+                .failure(
+                    ReplyError(
+                        .badRequest,
+                        "node \(context.id) serves no data, which this command needs; send it to another node"
+                    )
+                )
+            )
         }
         handler.perform(command, for: sender, done: done)
     }

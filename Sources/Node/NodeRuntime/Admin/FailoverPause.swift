@@ -11,7 +11,8 @@ import PeerProtocol
 import PeerTransport
 import SystemIO
 
-/// Implements `.pause` and `.resume`. A pause only stops nodes from campaigning, so no write is lost if nodes disagree about it.
+/// Implements `.pause` and `.resume`. A pause only stops nodes from campaigning, so no write is lost if nodes disagree
+/// about it.
 @LoopActor final class FailoverPause {
     private unowned let node: any NodeServices
     /// Nil if the pause began before this process did.
@@ -29,12 +30,21 @@ import SystemIO
 
     func setOnAllNodes(_ pauses: Bool, done: @escaping AdminHandler.Done) {
         let leader = node.elections.leader
-        if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.roles.noMasterReason)"))) }
+        if pauses, leader == nil {
+            return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.roles.noMasterReason)")))
+        }
         node.monitor.queryAllMembers(.pause(pauses ? leader : nil)) { answers in
             let missed = answers.filter { $0.reply == nil }.map { "node \($0.node)" }.joined(separator: ", ")
             guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }
             let state = "failover is \(pauses ? "paused" : "resumed") on all but \(missed)"
-            done(.failure(ReplyError(.notReady, "\(state), which did not confirm it; a node that returns adopts its master's setting")))
+            done(
+                .failure(
+                    ReplyError(
+                        .notReady,
+                        "\(state), which did not confirm it; a node that returns adopts its master's setting"
+                    )
+                )
+            )
         }
     }
 
@@ -51,7 +61,10 @@ import SystemIO
             pausedSinceMs = EventLoop.nowMs()
             context.log.logAndAudit("failover is paused")
         } else if wasPaused, !isPaused {
-            context.log.logAndAudit("failover is resumed", ["after_ms": pausedSinceMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"])
+            context.log.logAndAudit(
+                "failover is resumed",
+                ["after_ms": pausedSinceMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"]
+            )
         }
         return true
     }

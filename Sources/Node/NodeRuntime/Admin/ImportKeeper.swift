@@ -31,7 +31,9 @@ import SystemIO
     private var readAtPosition: Position?
 
     init(
-        _ context: NodeContext, duty: @escaping @LoopActor () -> GlobalVariablesKeeper.Duty, mysqlAddress: @escaping @LoopActor () -> NodeAddress?,
+        _ context: NodeContext,
+        duty: @escaping @LoopActor () -> GlobalVariablesKeeper.Duty,
+        mysqlAddress: @escaping @LoopActor () -> NodeAddress?,
         changed: @escaping @LoopActor () -> Void
     ) {
         self.context = context
@@ -42,11 +44,15 @@ import SystemIO
 
     var writeRefusal: ReplyError? {
         guard phase.refusesWrites else { return nil }
-        let advice = phase == .reverting || phase == .reverted ? "write to the old server" : "they belong on the source until ddbnode import cutover"
+        let advice =
+            phase == .reverting || phase == .reverted
+            ? "write to the old server" : "they belong on the source until ddbnode import cutover"
         return ReplyError(.nodeOwned, "the cluster refuses writes, because an import is \(phase.rawValue); \(advice)")
     }
 
-    var healthProblem: String? { worker == nil || !phase.isActive ? nil : problem.map { "The import has a problem: \($0)." } }
+    var healthProblem: String? {
+        worker == nil || !phase.isActive ? nil : problem.map { "The import has a problem: \($0)." }
+    }
 
     /// Called once a second, and when this node begins to serve.
     func tick() {
@@ -72,21 +78,34 @@ import SystemIO
         workerCount += 1
         readAtPosition = nil
         problem = nil
-        for number in requests.keys { finish(number, .failure(ReplyError(.notReady, "the import's worker has stopped; see ddbnode import status"))) }
+        for number in requests.keys {
+            finish(
+                number,
+                .failure(ReplyError(.notReady, "the import's worker has stopped; see ddbnode import status"))
+            )
+        }
     }
 
     func perform(_ request: ImportRequest, done: @escaping AdminHandler.Done) throws(ReplyError) {
-        guard context.database.isPrivate else { throw ReplyError(.badRequest, "an import needs a master with a private database") }
-        guard duty() == .master else { throw ReplyError(.notMaster, "only a master that accepts writes runs an import") }
+        guard context.database.isPrivate else {
+            throw ReplyError(.badRequest, "an import needs a master with a private database")
+        }
+        guard duty() == .master else {
+            throw ReplyError(.notMaster, "only a master that accepts writes runs an import")
+        }
         if worker == nil { try startWorker() }
         requestCount = requestCount + 1
         lastRequestMs = EventLoop.nowMs()
         let number = requestCount
-        guard requests.count < Self.requestsMax, worker?.send(ImportWorkerRequest(number: number, request)) == true else {
+        guard requests.count < Self.requestsMax, worker?.send(ImportWorkerRequest(number: number, request)) == true
+        else {
             throw ReplyError(.notReady, "the import's worker is busy; try again")
         }
         let timer = context.loop.after(milliseconds: Self.requestTimeoutMs) { [self] in
-            finish(number, .failure(ReplyError(.notReady, "the source did not answer in \(Self.requestTimeoutMs / 1000) s")))
+            finish(
+                number,
+                .failure(ReplyError(.notReady, "the source did not answer in \(Self.requestTimeoutMs / 1000) s"))
+            )
         }
         requests[number] = (timer, done)
     }
@@ -98,19 +117,25 @@ import SystemIO
     }
 
     private func startWorker() throws(ReplyError) {
-        guard let target = context.database.administratorTarget, case .socket(let socket) = target.endpoint else { throw .starting }
+        guard let target = context.database.administratorTarget, case .socket(let socket) = target.endpoint else {
+            throw .starting
+        }
         let settings = context.settings
         var description: ImportWorkerSettings = ImportWorkerSettings()
         description.socket = socket
         description.user = target.account.user
         description.password = target.account.password
         description.dataDirectory = context.directory.path
-        description.key = Digests.hex(Digests.hmacSHA256(key: settings.cluster.secret?.bytes ?? [0], Array("ddbnode import".utf8)))
+        description.key = Digests.hex(
+            Digests.hmacSHA256(key: settings.cluster.secret?.bytes ?? [0], Array("ddbnode import".utf8))
+        )
         description.mysqlAddress = mysqlAddress()
         description.hasAccounts = settings.authentication == .accounts
         description.offersTLS = settings.tls.clientEncryption != .off
         do throws(SystemError) {
-            worker = try ImportProcess(description) { [self, workerCount] in if workerCount == self.workerCount { received($0) } }
+            worker = try ImportProcess(description) { [self, workerCount] in
+                if workerCount == self.workerCount { received($0) }
+            }
         } catch {
             throw ReplyError(.notReady, "the import's worker cannot start: \(error)")
         }

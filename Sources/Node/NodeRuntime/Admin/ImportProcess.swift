@@ -10,7 +10,9 @@ import SystemIO
     private let input: PipeEnd
 
     /// - Parameter received: receives each message of the worker, and then nil when it has ended.
-    init(_ settings: ImportWorkerSettings, received: @escaping @LoopActor @Sendable (ImportWorkerMessage?) -> Void) throws(SystemError) {
+    init(_ settings: ImportWorkerSettings, received: @escaping @LoopActor @Sendable (ImportWorkerMessage?) -> Void)
+        throws(SystemError)
+    {
         let pipe: PipeEnd.Pair = try PipeEnd.makePipe(bytes: Self.pipeBytes)
         input = pipe.writing
         input.makeNonBlocking()
@@ -25,10 +27,15 @@ import SystemIO
     }
 
     /// Blocks until the worker has ended. The kernel kills the worker if this thread ends first.
-    private nonisolated static func supervise(input: PipeEnd, _ received: (ImportWorkerMessage) -> Void) throws(SystemError) {
+    private nonisolated static func supervise(input: PipeEnd, _ received: (ImportWorkerMessage) -> Void)
+        throws(SystemError)
+    {
         let output: PipeEnd.Pair = try PipeEnd.makePipe(bytes: pipeBytes)
         let worker: ChildProcess = try ChildProcess(
-            .thisProgram(["import", "worker"]), input: input.descriptor, output: output.writing.descriptor)
+            .thisProgram(["import", "worker"]),
+            input: input.descriptor,
+            output: output.writing.descriptor
+        )
         input.close()
         output.writing.close()
         output.reading.readLines { JSON.decode($0, as: ImportWorkerMessage.self).map(received) }
@@ -38,7 +45,9 @@ import SystemIO
     /// Returns false if the worker does not take the request.
     func send(_ request: ImportWorkerRequest) -> Bool { write(JSON.line(request)) }
 
-    private func write(_ line: String) -> Bool { (try? FileIO.write(Array((line + "\n").utf8), to: input.descriptor)) != nil }
+    private func write(_ line: String) -> Bool {
+        (try? FileIO.write(Array((line + "\n").utf8), to: input.descriptor)) != nil
+    }
 
     func stop() { input.close() }
 }

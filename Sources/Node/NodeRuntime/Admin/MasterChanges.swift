@@ -33,7 +33,9 @@ import NodeCore
 
     func promote(force: Bool, isFinal: Bool = false, done: @escaping AdminHandler.Done) throws(ReplyError) {
         if node.roles.isMaster { throw ReplyError(.badRequest, "this node is master already") }
-        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a node with an external database can't be made master") }
+        guard context.database.isPrivate else {
+            throw ReplyError(.badRequest, "a node with an external database can't be made master")
+        }
         guard promotion == nil else { throw ReplyError(.notReady, "this node is being made master already") }
         promotion = ManualPromotion(node, members, force: force, isFinal: isFinal) { [self] result in
             promotion = nil
@@ -60,7 +62,9 @@ import NodeCore
             throw ReplyError(.notMaster, "only the master can switch over to another node; \(whereabouts)")
         }
         guard switchover == nil else { throw ReplyError(.notReady, "the master is being changed already") }
-        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a master with an external database can't be changed by the node") }
+        guard context.database.isPrivate else {
+            throw ReplyError(.badRequest, "a master with an external database can't be changed by the node")
+        }
         guard context.membership.memberSet.voters.count > 1 else {
             throw ReplyError(.unknownNode, "there is no other voting node; .nodes lists them")
         }

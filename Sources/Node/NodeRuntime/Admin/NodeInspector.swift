@@ -37,7 +37,13 @@ import SystemIO
     private func connect(to target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
         // The closure keeps the dialer until it has finished.
         var dialer: Dialer?
-        dialer = Dialer(context.loop, for: context, host: target.host, port: target.port, timeoutMs: Self.connectTimeoutMs) { _, result in
+        dialer = Dialer(
+            context.loop,
+            for: context,
+            host: target.host,
+            port: target.port,
+            timeoutMs: Self.connectTimeoutMs
+        ) { _, result in
             _ = dialer.take()
             do throws(SystemError) { close(try result.get()) } catch { return done(error.reason) }
             done(nil)
@@ -76,7 +82,9 @@ import SystemIO
             facts[.memoryBytes] = facts[.memoryBytes] ?? MachineResources().memoryBytes
             facts[.feature, "mariadb-backup"] = (try? programs.backup()).map { _ in "program" }
             facts[.fileBytes] = Self.snapshotBytes(in: directory + "/mariadb")
-            do throws(SystemError) { facts[.fsyncMicroseconds] = try Self.measureSync(in: directory) } catch { facts[.error, "disk"] = "\(error)" }
+            do throws(SystemError) { facts[.fsyncMicroseconds] = try Self.measureSync(in: directory) } catch {
+                facts[.error, "disk"] = "\(error)"
+            }
             return facts
         } done: { facts in
             guard unanswered.take() != nil else { return }
@@ -94,23 +102,30 @@ import SystemIO
         for key in SettingKey.all { facts[.setting, key.path] = key.displayValue(settings) }
         facts[.memoryBytes] = settings.database.memoryBytes
         facts[.certificateDaysLeft] = context.certificateDaysLeft
-        facts[.isDiskLow] = context.probe.diskSpace.map { $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0 }
+        facts[.isDiskLow] = context.probe.diskSpace.map {
+            $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin) ? 1 : 0
+        }
         facts[.configurationVersion] = context.clusterConfiguration.revision
         let mismatch: String? = keeper.configuredSecretMismatch
         facts[.obstacle, "restart"] = mismatch == nil ? keeper.obstacleToRestart : nil
         facts[.obstacle, "other-secret"] = mismatch
-        if let own = try? keeper.resolver.source.load().get().settings.cluster.secret, own.bytes != settings.cluster.secret?.bytes,
+        if let own = try? keeper.resolver.source.load().get().settings.cluster.secret,
+            own.bytes != settings.cluster.secret?.bytes,
             case let copy = CredentialRotation.copyPath(in: context.directory.path), FileIO.exists(copy)
         {
             facts[.obstacle, "secret"] = copy
         }
         if !settings.cluster.acceptedSecrets.isEmpty { facts[.obstacle, "rotation"] = "it is unfinished" }
         let features: [String: Bool] = [
-            "mysql.listen": settings.mysql.listenMode != .off, "mysql.masterListen": settings.mysql.masterListenMode != .off,
+            "mysql.listen": settings.mysql.listenMode != .off,
+            "mysql.masterListen": settings.mysql.masterListenMode != .off,
             "mysql.socket": settings.mysql.socketPath != nil, "http.listen": settings.http.listenMode != .off,
-            "tls.certificate": settings.tls.certificatePath != nil, "tls.authorities": settings.tls.caCertificatesPath != nil,
-            "tls.revocations": settings.tls.revocationListsPath != nil, "tls.operators": !settings.tls.operatorCommonNames.isEmpty,
-            "events.command": !settings.events.hookCommand.isEmpty, ClusterKeys.repository: settings.backup.repository != nil,
+            "tls.certificate": settings.tls.certificatePath != nil,
+            "tls.authorities": settings.tls.caCertificatesPath != nil,
+            "tls.revocations": settings.tls.revocationListsPath != nil,
+            "tls.operators": !settings.tls.operatorCommonNames.isEmpty,
+            "events.command": !settings.events.hookCommand.isEmpty,
+            ClusterKeys.repository: settings.backup.repository != nil,
         ]
         for (key, isPresent) in features where isPresent { facts[.feature, key] = "setting" }
         return facts
@@ -120,7 +135,9 @@ import SystemIO
         guard context.settings.backup.repository != nil else { return addDatabaseFacts(to: known, done) }
         tester.testConfiguredRepository { result in
             var facts: Inspection = known
-            do throws(ReplyError) { facts[.fingerprint, "backup"] = try result.get() } catch { facts[.obstacle, "backup"] = error.messageText }
+            do throws(ReplyError) { facts[.fingerprint, "backup"] = try result.get() } catch {
+                facts[.obstacle, "backup"] = error.messageText
+            }
             addDatabaseFacts(to: facts, done)
         }
     }
@@ -136,13 +153,19 @@ import SystemIO
                     facts[.keyless, table.name] = table.engine
                     facts[.keylessFix, table.name] = fix
                 }
-                for table in survey.nonTransactionalTables.prefix(Inspection.tablesListedMax) { facts[.nonTransactional, table.name] = table.engine }
+                for table in survey.nonTransactionalTables.prefix(Inspection.tablesListedMax) {
+                    facts[.nonTransactional, table.name] = table.engine
+                }
                 facts[.keylessTableCount] = survey.keylessTables.count
                 facts[.nonTransactionalTableCount] = survey.nonTransactionalTables.count
-                for table in survey.divergingTables.prefix(Inspection.tablesListedMax) { facts[.diverging, table.name] = table.problem }
+                for table in survey.divergingTables.prefix(Inspection.tablesListedMax) {
+                    facts[.diverging, table.name] = table.problem
+                }
                 facts[.divergingTableCount] = survey.divergingTables.count
                 for name in survey.plugins { facts[.feature, name] = "plugin" }
-                if survey.usesPAMHelper, context.database.isPrivate, Sandbox.forbidsNewPrivileges { facts[.obstacle, "pam"] = "auth_pam" }
+                if survey.usesPAMHelper, context.database.isPrivate, Sandbox.forbidsNewPrivileges {
+                    facts[.obstacle, "pam"] = "auth_pam"
+                }
                 facts[.tableBytes] = survey.innoDBBytes
             }
             DatabaseSurvey.listLocalUsers(context.database) { accounts in

@@ -21,7 +21,8 @@ import SessionRuntime
     /// The offer is repeated, because it may get lost, or find the target unable to campaign for a moment.
     private static let offerRetryMs = 250
     private static let connectionsListedMax = 5
-    /// Open transactions get this time to end. Then those that can be replayed move to the new master, and idle readers are ended.
+    /// Open transactions get this time to end. Then those that can be replayed move to the new master, and idle readers
+    /// are ended.
     private static let graceMs = 1000
 
     private unowned let node: any NodeServices
@@ -36,18 +37,22 @@ import SessionRuntime
     /// Transactions are stopped only if all can be replayed, because any other might wait for their locks.
     private var holdsReplayable = false
 
-    init(_ node: any NodeServices, _ database: DatabaseSupervisor, to target: Member, done: @escaping AdminHandler.Done) {
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, to target: Member, done: @escaping AdminHandler.Done)
+    {
         self.node = node
         self.database = database
         self.target = target
         self.done = done
-        // Delayed statements time out after `failover.clientWaitMs`. Use half of that here, and leave half for the new master's takeover.
+        // Delayed statements time out after `failover.clientWaitMs`. Use half of that here, and leave half for the new
+        // master's takeover.
         timeoutMs = max(500, node.context.settings.failover.clientWaitForMasterMs / 2)
     }
 
     private var elapsedMs: Int { EventLoop.nowMs() - startedAtMs }
     private var hasHandedOver: Bool { lastOfferMs != nil }
-    private var isOfferDue: Bool { elapsedMs < timeoutMs && lastOfferMs.map { elapsedMs - $0 >= Self.offerRetryMs } ?? true }
+    private var isOfferDue: Bool {
+        elapsedMs < timeoutMs && lastOfferMs.map { elapsedMs - $0 >= Self.offerRetryMs } ?? true
+    }
 
     func begin() {
         node.context.log.logAndAudit("changing the master", ["to": "\(target.id)@\(target.address)"])
@@ -68,10 +73,17 @@ import SessionRuntime
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
             if !hasHandedOver { database.memoryTables.beginDueRound() }
-            let isNodeWriting = database.memoryTables.isRewriting || database.globals.isBusy || node.definitionMonitor.isWriting
-            if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
+            let isNodeWriting =
+                database.memoryTables.isRewriting || database.globals.isBusy || node.definitionMonitor.isWriting
+            if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting,
+                node.roles.current.master?.isFullyCaughtUp(target.id) == true
+            {
                 lastOfferMs = elapsedMs
-                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)
+                node.elections.handOver(
+                    to: target.id,
+                    waitedMs: elapsedMs,
+                    trouble: node.context.probe.healthProblem?.explanation
+                )
             }
             node.context.loop.after(milliseconds: Self.tickMs) { [self] in handOverIfDrained() }
         }
@@ -80,29 +92,40 @@ import SessionRuntime
     private func timedOut() {
         if hasHandedOver {
             let advice = "it may still become master, so check .status before you rely on either node"
-            return finish(.failure(ReplyError(.notReady, "after \(elapsedMs) ms node \(target.id) was not elected yet; \(advice)")))
+            return finish(
+                .failure(
+                    ReplyError(.notReady, "after \(elapsedMs) ms node \(target.id) was not elected yet; \(advice)")
+                )
+            )
         }
-        let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
+        let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }
+            .joined(separator: ", ")
         if let trouble = node.context.probe.healthProblem, !activeConnectionIDs.isEmpty {
             let advice: String = "let failover resume if it is paused, or else stop this node and promote a slave"
-            return finish(.failure(ReplyError(.notReady, "the master was not changed, because \(trouble.explanation); \(advice)")))
+            return finish(
+                .failure(ReplyError(.notReady, "the master was not changed, because \(trouble.explanation); \(advice)"))
+            )
         }
         let reason =
             activeConnectionIDs.isEmpty
             ? "node \(target.id) did not catch up"
-            : "\(activeConnectionIDs.count) transactions or writes stayed open on this master, on database connections \(listed): "
-                + "end them, or KILL their connections, and try again"
+            : "\(activeConnectionIDs.count) transactions or writes stayed open on this master, "
+                + "on database connections \(listed): end them, or KILL their connections, and try again"
         finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))
     }
 
     func leaderChanged(to leader: NodeID?) {
         guard let leader, hasHandedOver, leader != node.context.id else { return }
-        guard leader == target.id else { return finish(.failure(ReplyError(.notReady, "node \(leader) became master instead of node \(target.id)"))) }
+        guard leader == target.id else {
+            return finish(.failure(ReplyError(.notReady, "node \(leader) became master instead of node \(target.id)")))
+        }
         finish(.success(.switchedOver(to: leader, target.address, tookMs: elapsedMs)))
     }
 
     private func finish(_ result: Result<AdminResult, ReplyError>) {
-        if case .failure(let error) = result { node.context.log.warning("the master was not changed", ["why": error.messageText]) }
+        if case .failure(let error) = result {
+            node.context.log.warning("the master was not changed", ["why": error.messageText])
+        }
         done.take()?(result)
     }
 }

@@ -40,10 +40,17 @@ import SystemIO
         case .history: done(.success(.history(context.clusterConfiguration.history)))
         case .change(let change):
             try leader.change(
-                ConfigChange(ClusterKeys.normalized(change.values), isForced: change.isForced, isBackupAccess: change.isBackupAccess), by: author,
-                done: done)
+                ConfigChange(
+                    ClusterKeys.normalized(change.values),
+                    isForced: change.isForced,
+                    isBackupAccess: change.isBackupAccess
+                ),
+                by: author,
+                done: done
+            )
         case .check(let change): try check(change, done: done)
-        case .merge(let entries, let isBackupAccess): done(.success(.settings(try merge(entries, isBackupAccess: isBackupAccess))))
+        case .merge(let entries, let isBackupAccess):
+            done(.success(.settings(try merge(entries, isBackupAccess: isBackupAccess))))
         case .probeBackup(let change, let step): try probe(change, step, done: done)
         case .backupKey: done(.success(.values(try readBackupKey().map { ["key": $0] } ?? [:])))
         }
@@ -59,7 +66,9 @@ import SystemIO
                     || key == ClusterKeys.repository && value == nil
                 {
                     ClusterKeys.formProblem(of: key, value: value)
-                } else if let name = ClusterKeys.option(in: key), value != nil, !SessionVariables.kinds(affectedBy: name).isEmpty {
+                } else if let name = ClusterKeys.option(in: key), value != nil,
+                    !SessionVariables.kinds(affectedBy: name).isEmpty
+                {
                     "\(key): \(ClusterKeys.mustNeverDifferMessage)"
                 } else {
                     ClusterKeys.refusal(of: key, value: value)
@@ -68,15 +77,22 @@ import SystemIO
         }
     }
 
-    /// A command of release 0.3.0 sends its entries to every node. A slave leaves them to its master, and fetches them from there.
+    /// A command of release 0.3.0 sends its entries to every node. A slave leaves them to its master, and fetches them
+    /// from there.
     private func merge(_ entries: ClusterConfiguration, isBackupAccess: Bool) throws(ReplyError) -> ConfigReport {
         try requireAllowed(ConfigChange(entries.entries.mapValues(\.value), isBackupAccess: isBackupAccess))
-        guard entries.isWithinLimits, entries.revision <= context.clusterConfiguration.revision + AdminRequest.revisionLeadMax else {
+        guard entries.isWithinLimits,
+            entries.revision <= context.clusterConfiguration.revision + AdminRequest.revisionLeadMax
+        else {
             throw ReplyError(.badRequest, "the change is malformed; send it with ddbnode config")
         }
         if leader.merge(entries) { return keeper.report }
-        guard node.roles.leaderLink?.isJoined == true else { throw ReplyError(.notReady, "it has no master that can store the change") }
-        return isBackupAccess ? keeper.report : try keeper.preview(context.clusterConfiguration.merging(entries), changing: entries.keys).report
+        guard node.roles.leaderLink?.isJoined == true else {
+            throw ReplyError(.notReady, "it has no master that can store the change")
+        }
+        return isBackupAccess
+            ? keeper.report
+            : try keeper.preview(context.clusterConfiguration.merging(entries), changing: entries.keys).report
     }
 
     // MARK: Validation
@@ -87,21 +103,32 @@ import SystemIO
         // Storing the present version proves that the next one can be stored.
         try keeper.install(context.clusterConfiguration)
         guard !change.isBackupAccess else { return done(.success(.settings(keeper.report))) }
-        let (report, settings) = try keeper.preview(context.clusterConfiguration.setting(change.values), changing: Array(change.values.keys))
+        let (report, settings) = try keeper.preview(
+            context.clusterConfiguration.setting(change.values),
+            changing: Array(change.values.keys)
+        )
         try checkQuorum(settings, change.values.compactMapValues(\.self))
         let options: [DatabaseOption] = change.values.compactMap { key, value in
             ClusterKeys.option(in: key).flatMap { name in value.map { DatabaseOption(name: name, value: $0) } }
         }
         guard !options.isEmpty, !context.isWitness else { return done(.success(.settings(report))) }
         guard context.database.isPrivate else {
-            throw ReplyError(.badRequest, "its database is external, and takes no options from the node; use SET GLOBAL")
+            throw ReplyError(
+                .badRequest,
+                "its database is external, and takes no options from the node; use SET GLOBAL"
+            )
         }
         check(options, in: settings.database, isForced: change.isForced) { problem in
             done(problem.map { .failure(ReplyError(.badRequest, $0)) } ?? .success(.settings(report)))
         }
     }
 
-    private func check(_ options: [DatabaseOption], in settings: DatabaseSettings, isForced: Bool, done: @escaping @LoopActor (String?) -> Void) {
+    private func check(
+        _ options: [DatabaseOption],
+        in settings: DatabaseSettings,
+        isForced: Bool,
+        done: @escaping @LoopActor (String?) -> Void
+    ) {
         var database: DatabaseSettings = settings
         // The node's own value of an option may hide the cluster's now, but may be removed later.
         database.options += options
@@ -112,17 +139,28 @@ import SystemIO
         } done: { [context] outcome in
             if case .unchecked(let reason) = outcome { return done("mariadbd cannot check it: \(reason)") }
             if case .rejected(let errors) = outcome {
-                let hint: String = errors.contains { $0.contains("unknown variable") } ? "; a variable without an option is set with SET GLOBAL" : ""
+                let hint: String =
+                    errors.contains { $0.contains("unknown variable") }
+                    ? "; a variable without an option is set with SET GLOBAL" : ""
                 return done("mariadbd refuses it: \(Set(errors.prefix(3)).sorted().joined(separator: "; "))\(hint)")
             }
             let doubts: [String] =
-                isForced ? [] : options.flatMap { outcome.doubts(about: $0, memoryBytes: memoryBytes, diskFreeBytes: diskFreeBytes) }
-            guard doubts.isEmpty else { return done(doubts.joined(separator: "; ") + "; give another value, or --force") }
+                isForced
+                ? []
+                : options.flatMap { outcome.doubts(about: $0, memoryBytes: memoryBytes, diskFreeBytes: diskFreeBytes) }
+            guard doubts.isEmpty else {
+                return done(doubts.joined(separator: "; ") + "; give another value, or --force")
+            }
             guard let zone = options[DatabaseOption.timeZone], context.database.isUp else { return done(nil) }
             context.database.control.knowsTimeZone(zone) { isKnown in
                 done(
                     isKnown == false
-                        ? "its database does not know the time zone \(zone); load the zones with mariadb-tzinfo-to-sql, or give an offset" : nil)
+                        ? """
+                        its database does not know the time zone \(zone); load the zones with mariadb-tzinfo-to-sql, \
+                        or give an offset
+                        """
+                        : nil
+                )
             }
         }
     }
@@ -131,9 +169,16 @@ import SystemIO
     private func checkQuorum(_ settings: NodeSettings, _ changes: [String: String]) throws(ReplyError) {
         let voters: [NodeID] = context.membership.memberSet.dataVoters
         let count: Int = voters.count { changes[NodeEntry.votes.key(of: $0)] != "false" }
-        guard changes["replication.acks"] != nil || count < voters.count, case .slaves(let acks) = settings.replication.acks, acks >= max(1, count)
+        guard changes["replication.acks"] != nil || count < voters.count,
+            case .slaves(let acks) = settings.replication.acks, acks >= max(1, count)
         else { return }
-        throw ReplyError(.badRequest, "replication.acks would be \(acks), but only \(max(0, count - 1)) slaves would vote, so all writes would stop")
+        throw ReplyError(
+            .badRequest,
+            """
+            replication.acks would be \(acks), but only \(max(0, count - 1)) slaves would vote, so all writes would \
+            stop
+            """
+        )
     }
 
     // MARK: Backups
@@ -160,10 +205,19 @@ import SystemIO
         do throws(ReplyError) {
             backup = try keeper.preview(candidate, changing: Array(change.values.keys), files: files).settings.backup
             if let directory = backup.repository, FileTree.isPath(directory, inside: context.directory.path) {
-                throw ReplyError(.badRequest, "the repository would be in its data directory, and would be lost with that")
+                throw ReplyError(
+                    .badRequest,
+                    "the repository would be in its data directory, and would be lost with that"
+                )
             }
             guard backup.repository == candidate[ClusterKeys.repository] else {
-                throw ReplyError(.badRequest, "its own configuration names the repository \(backup.repository ?? "-"); take that out, and reload it")
+                throw ReplyError(
+                    .badRequest,
+                    """
+                    its own configuration names the repository \(backup.repository ?? "-"); take that out, and reload \
+                    it
+                    """
+                )
             }
         } catch {
             try? FileTree.remove(files)
@@ -171,11 +225,14 @@ import SystemIO
         }
         node.repositoryTester.run(probe, on: backup) { result in
             try? FileTree.remove(files)
-            let hint: String = Restart.keepsOldSandbox ? "; this process predates the installed unit, so run systemctl restart ddbnode there" : ""
+            let hint: String =
+                Restart.keepsOldSandbox
+                ? "; this process predates the installed unit, so run systemctl restart ddbnode there" : ""
             done(
                 result.map { .values(["key": $0]) }.mapError {
                     ReplyError(.badRequest, $0.messageText + ($0.messageText.contains("Read-only") ? hint : ""))
-                })
+                }
+            )
         }
     }
 }

@@ -19,7 +19,8 @@ import Telemetry
 
     private unowned let node: any NodeServices
     private var pausedUntilMs: Int = 0
-    /// A node that has missed a change while it was down restarts by itself to apply it, but only at its first contact with a master.
+    /// A node that has missed a change while it was down restarts by itself to apply it, but only at its first contact
+    /// with a master.
     private var mayRestartUntilMs: Int = EventLoop.nowMs() + ConfigurationFollower.catchUpMsMax
 
     init(_ node: any NodeServices) { self.node = node }
@@ -31,36 +32,51 @@ import Telemetry
     func forbidRestart() { mayRestartUntilMs = 0 }
 
     /// Answers `PeerRequest.readConfiguration`.
-    func read(by master: NodeID, in epoch: Epoch) -> PeerReply { isFollowing(master, in: epoch) ? .configuration(copy) : .failed }
+    func read(by master: NodeID, in epoch: Epoch) -> PeerReply {
+        isFollowing(master, in: epoch) ? .configuration(copy) : .failed
+    }
 
     /// Answers `PeerRequest.storeConfiguration`.
     func store(_ document: ClusterConfiguration, from master: NodeID) -> PeerReply {
         guard isFollowing(master, in: document.stamp.epoch) else { return .failed }
-        return !copy.isReplaced(by: document, in: node.elections.epoch) || adopt(document) ? .configuration(copy) : .failed
+        return !copy.isReplaced(by: document, in: node.elections.epoch) || adopt(document)
+            ? .configuration(copy) : .failed
     }
 
     /// The two sides of a split can have the same epoch.
     private func isFollowing(_ master: NodeID, in epoch: Epoch) -> Bool {
-        epoch == node.elections.epoch && !node.elections.isLeader && !context.splitSide.excludes(master) && node.elections.leader ?? master == master
+        epoch == node.elections.epoch && !node.elections.isLeader && !context.splitSide.excludes(master)
+            && node.elections.leader ?? master == master
     }
 
-    /// Fetches the master's version if this node has just started, has another, or must publish its site or vote. Call this several times a second.
+    /// Fetches the master's version if this node has just started, has another, or must publish its site or vote. Call
+    /// this several times a second.
     func tick() {
         if node.roles.current.master != nil { forbidRestart() }
-        guard EventLoop.nowMs() >= pausedUntilMs, let link = node.roles.leaderLink, let master = link.leader else { return }
+        guard EventLoop.nowMs() >= pausedUntilMs, let link = node.roles.leaderLink, let master = link.leader else {
+            return
+        }
         // The member list comes with the log, so a new node that begins with a snapshot may not have one.
-        guard let address = context.membership.memberSet.member(master).map({ node.elections.address(of: $0) }) ?? link.leaderAddress else { return }
+        guard
+            let address = context.membership.memberSet.member(master).map({ node.elections.address(of: $0) })
+                ?? link.leaderAddress
+        else { return }
         let theirs: String? = link.isJoined ? link.masterProfile?.configurationFingerprint : nil
         let labels: [String: String?] = context.unpublishedLabels
         if theirs == context.configurationFingerprint {
             context.hasComparedConfiguration = true
             forbidRestart()
         }
-        // A node that is about to take a snapshot has no link, so its first request does without the master's fingerprint.
-        guard !labels.isEmpty || theirs.map({ $0 != context.configurationFingerprint }) ?? !context.hasComparedConfiguration else { return }
+        // A node that is about to take a snapshot has no link, so its first request does without the master's
+        // fingerprint.
+        guard
+            !labels.isEmpty
+                || theirs.map({ $0 != context.configurationFingerprint }) ?? !context.hasComparedConfiguration
+        else { return }
         pausedUntilMs = .max
         PeerClient(context, master, address.description).sendRequestAndClose(
-            .fetchConfiguration(copy: copy, labels: labels), milliseconds: Self.timeoutMs
+            .fetchConfiguration(copy: copy, labels: labels),
+            milliseconds: Self.timeoutMs
         ) { [self] reply in
             pausedUntilMs = EventLoop.nowMs() + Self.retryMs
             context.hasComparedConfiguration = true
@@ -77,7 +93,8 @@ import Telemetry
             // The master runs release 0.3.0. Its changes must prevail over the copies of earlier epochs.
             merged.stamp =
                 copy.isStamped
-                ? ClusterConfiguration.Stamp(epoch: epoch, version: copy.stamp.version + 1) : ClusterConfiguration(entries: merged.entries).stamp
+                ? ClusterConfiguration.Stamp(epoch: epoch, version: copy.stamp.version + 1)
+                : ClusterConfiguration(entries: merged.entries).stamp
             adopt(merged)
         }
     }
@@ -87,10 +104,15 @@ import Telemetry
         let pending: [String] = keeper.summary.pendingKeys
         guard (try? keeper.install(document)) != nil else { return false }
         defer { forbidRestart() }
-        guard EventLoop.nowMs() < mayRestartUntilMs, node.roles.current.master == nil, !keeper.summary.pendingKeys.allSatisfy(pending.contains) else {
+        guard EventLoop.nowMs() < mayRestartUntilMs, node.roles.current.master == nil,
+            !keeper.summary.pendingKeys.allSatisfy(pending.contains)
+        else {
             return true
         }
-        context.log.notice("restarting to apply the cluster's configuration", ["keys": keeper.summary.pendingKeys.joined(separator: ",")])
+        context.log.notice(
+            "restarting to apply the cluster's configuration",
+            ["keys": keeper.summary.pendingKeys.joined(separator: ",")]
+        )
         try? node.process?.restart()
         return true
     }

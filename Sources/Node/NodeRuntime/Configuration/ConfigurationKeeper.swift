@@ -21,7 +21,9 @@ import Telemetry
     private(set) var summary: SettingsSummary = SettingsSummary()
 
     /// See `ClientAccess.formerSQLMode`.
-    var formerSQLMode: String? { didSet { if formerSQLMode != oldValue { summarize(reloadError: report.reloadError) } } }
+    var formerSQLMode: String? {
+        didSet { if formerSQLMode != oldValue { summarize(reloadError: report.reloadError) } }
+    }
     /// Adds to the history of the cluster's configuration. It does nothing unless this node is master.
     var amendHistory: @LoopActor ([ClusterConfiguration.Change]) -> Void = { _ in }
     private let context: NodeContext
@@ -46,7 +48,12 @@ import Telemetry
     private var configuration: ClusterConfiguration { context.clusterConfiguration }
 
     private func summarize(reloadError: String?) {
-        var comparison: SettingsComparison = SettingsComparison(running: context.settings, wanted: wanted, configuration: configuration, trial: trial)
+        var comparison: SettingsComparison = SettingsComparison(
+            running: context.settings,
+            wanted: wanted,
+            configuration: configuration,
+            trial: trial
+        )
         comparison.reloadError = reloadError
         comparison.appliedOptions = Set(liveOptions.revisions.filter { appliedOptions[$0.key] == $0.value }.keys)
         (comparison.globals, comparison.formerSQLMode) = (globals, formerSQLMode)
@@ -56,27 +63,37 @@ import Telemetry
     // MARK: The database
 
     var liveOptions: LiveOptions {
-        let changed: [(String, Int)] = configuration.entries.filter { entriesAtStart[$0.key] != $0.value }.compactMap { key, entry in
+        let changed: [(String, Int)] = configuration.entries.filter { entriesAtStart[$0.key] != $0.value }.compactMap {
+            key,
+            entry in
             ClusterKeys.option(in: ClusterKeys.normalized(key)).map { ($0, entry.revision) }
         }
         let isUsable: Bool = context.database.isPrivate && report.reloadError == nil
         var database: DatabaseSettings = wanted.settings.database
         database.options =
-            (context.database.server?.files?.keptDefaults ?? []).map { DatabaseOption(name: $0.name, value: $0.value) } + database.options
+            (context.database.server?.files?.keptDefaults ?? []).map { DatabaseOption(name: $0.name, value: $0.value) }
+            + database.options
         return LiveOptions(
-            started: context.settings.database, wanted: database,
-            revisions: isUsable ? Dictionary(changed, uniquingKeysWith: max) : appliedOptions)
+            started: context.settings.database,
+            wanted: database,
+            revisions: isUsable ? Dictionary(changed, uniquingKeysWith: max) : appliedOptions
+        )
     }
 
-    var runsEvents: Bool { (appliedOptions["event_scheduler"] == nil ? context.settings : wanted.settings).database.runsEvents }
+    var runsEvents: Bool {
+        (appliedOptions["event_scheduler"] == nil ? context.settings : wanted.settings).database.runsEvents
+    }
 
-    /// The entries for `RecordedConfiguration`, or nil if there are none. Without backups, only the server's options need that.
+    /// The entries for `RecordedConfiguration`, or nil if there are none. Without backups, only the server's options
+    /// need that.
     var recordable: ClusterConfiguration? {
         let hasBackups: Bool = context.settings.backup.repository != nil
         let part: ClusterConfiguration = configuration.filter { key in
-            ClusterKeys.option(in: key).map { !isSecretOption($0, value: configuration[key] ?? "") } ?? (hasBackups && ClusterKeys.isSettable(key))
+            ClusterKeys.option(in: key).map { !isSecretOption($0, value: configuration[key] ?? "") }
+                ?? (hasBackups && ClusterKeys.isSettable(key))
         }
-        return part.entries.isEmpty || !context.database.isPrivate || configuration.stamp.epoch != context.directory.state.hardState.epoch
+        return part.entries.isEmpty || !context.database.isPrivate
+            || configuration.stamp.epoch != context.directory.state.hardState.epoch
             ? nil : part
     }
 
@@ -87,15 +104,30 @@ import Telemetry
     }
 
     /// Puts a client's `SET GLOBAL` into the history, if it has changed the cluster's value.
-    func recordGlobals(_ names: [String], from old: [StoredGlobals.Setting], to new: [StoredGlobals.Setting], by author: String) {
+    func recordGlobals(
+        _ names: [String],
+        from old: [StoredGlobals.Setting],
+        to new: [StoredGlobals.Setting],
+        by author: String
+    ) {
         guard old != new else { return }
         let (before, after): ([String: String], [String: String]) = (old.displayValues, new.displayValues)
-        let changes: [ClusterConfiguration.Change] = Set(names.map(DatabaseOption.plainName(of:))).sorted().compactMap { option in
+        let changes: [ClusterConfiguration.Change] = Set(names.map(DatabaseOption.plainName(of:))).sorted().compactMap {
+            option in
             let key: String = ClusterKeys.optionPrefix + option
-            let (former, value): (String?, String?) = (before[key] ?? configuration[key], after[key] ?? configuration[key])
+            let (former, value): (String?, String?) = (
+                before[key] ?? configuration[key], after[key] ?? configuration[key]
+            )
             return former == value
                 ? nil
-                : ClusterConfiguration.Change(time: .wallClock, author: author, command: "SET GLOBAL", key: key, value: value, formerValue: former)
+                : ClusterConfiguration.Change(
+                    time: .wallClock,
+                    author: author,
+                    command: "SET GLOBAL",
+                    key: key,
+                    value: value,
+                    formerValue: former
+                )
         }
         if !changes.isEmpty { amendHistory(changes) }
     }
@@ -107,7 +139,10 @@ import Telemetry
         warnAboutRefusals(wanted.refusals)
         guard let failure = trial.failure(in: configuration) else { return }
         context.log.logAndAudit(
-            "the node did not start with the cluster's values", ["keys": failure.keys.joined(separator: ", "), "why": failure.reason], as: .warning)
+            "the node did not start with the cluster's values",
+            ["keys": failure.keys.joined(separator: ", "), "why": failure.reason],
+            as: .warning
+        )
     }
 
     func startSucceeded() { trial.succeeded() }
@@ -122,26 +157,38 @@ import Telemetry
     // MARK: Reloading
 
     /// Reads the node's own configuration again, and combines it with this one. Nothing is applied.
-    func resolve(_ configuration: ClusterConfiguration, files: String? = nil) throws(ConfigurationFailure) -> SettingsResolver.Resolved {
+    func resolve(_ configuration: ClusterConfiguration, files: String? = nil) throws(ConfigurationFailure)
+        -> SettingsResolver.Resolved
+    {
         try resolver.resolve(configuration, node: context.directory.state.id?.description, files: files) { new in
             guard new.cluster.secret != nil || !context.hasClusterSecret else {
                 return
-                    "the cluster secret is missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")"
+                    """
+                    the cluster secret is \
+                    missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")
+                    """
             }
             return ClientCertificates.problem(
-                with: new.tls, in: context.directory.path, address: context.advertisedAddress, replacing: context.encryption)
+                with: new.tls,
+                in: context.directory.path,
+                address: context.advertisedAddress,
+                replacing: context.encryption
+            )
         }
     }
 
     /// The reason why the configured secret would cut this node off now, or nil if it would not.
-    var configuredSecretMismatch: String? { (try? resolve(configuration)).flatMap { secretMismatch($0.settings.cluster) } }
+    var configuredSecretMismatch: String? {
+        (try? resolve(configuration)).flatMap { secretMismatch($0.settings.cluster) }
+    }
 
     /// The reason why the node would not work again after a restart, or nil if there is none.
     var obstacleToRestart: String? {
         let new: NodeSettings
         do throws(ConfigurationFailure) { new = try resolve(configuration).settings } catch { return error.description }
         let isSameNode: Bool =
-            new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id && (new.role == .witness) == context.isWitness
+            new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id
+            && (new.role == .witness) == context.isWitness
         guard isSameNode else { return "cluster.name, id or role do not match its data directory" }
         // A single node may change its secret by a restart.
         return context.membership.memberSet.members.count > 1 ? secretMismatch(new.cluster) : nil
@@ -156,25 +203,37 @@ import Telemetry
 
     /// Call this once a second.
     func tick() {
-        guard secretProblem != nil, let new = try? resolve(configuration), secretMismatch(new.settings.cluster) == nil else { return }
+        guard secretProblem != nil, let new = try? resolve(configuration), secretMismatch(new.settings.cluster) == nil
+        else { return }
         secretProblem = nil
     }
 
-    /// - Parameter replacesSecret: whether an operator has asked for the reload of this node's own files. Any other reload keeps a secret that works.
+    /// - Parameter replacesSecret: whether an operator has asked for the reload of this node's own files. Any other
+    ///   reload keeps a secret that works.
     @discardableResult func reload(by cause: String, replacesSecret: Bool = false) throws(ReplyError) -> AdminResult {
         var new: SettingsResolver.Resolved
-        do throws(ConfigurationFailure) { new = try resolve(configuration) } catch { throw refuseReload(error.description) }
+        do throws(ConfigurationFailure) { new = try resolve(configuration) } catch {
+            throw refuseReload(error.description)
+        }
         secretProblem = nil
         if let mismatch = secretMismatch(new.settings.cluster) {
             context.log.warning(
-                replacesSecret ? "loading a secret that the other nodes may not have" : "the secret was not reloaded", ["why": mismatch])
+                replacesSecret ? "loading a secret that the other nodes may not have" : "the secret was not reloaded",
+                ["why": mismatch]
+            )
             if !replacesSecret {
-                secretProblem = "A reload or restart would cut this node off, because \(mismatch). Put the cluster's secret there."
+                secretProblem =
+                    "A reload or restart would cut this node off, because \(mismatch). Put the cluster's secret there."
                 new.loaded.settings.cluster = context.settings.cluster
             }
         }
-        do throws(ClientCertificates.Problem) { try context.loadCertificates(new.settings.tls) } catch { throw refuseReload(error.description) }
-        let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(from: context.settings, to: new.settings)
+        do throws(ClientCertificates.Problem) { try context.loadCertificates(new.settings.tls) } catch {
+            throw refuseReload(error.description)
+        }
+        let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(
+            from: context.settings,
+            to: new.settings
+        )
         let changed: String = AdminResult.commaSeparated(difference.changed)
         let fixed: String = AdminResult.commaSeparated(difference.fixed)
         NodeLog.setLevel(new.settings.log.level.loggerLevel)
@@ -185,7 +244,9 @@ import Telemetry
         summarize(reloadError: nil)
         context.log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
         // The running database may still take the cluster's options, and `status` names those that it does not.
-        if replacesSecret ? !difference.fixed.isEmpty : difference.fixed.contains(where: { $0 != SettingKey.optionsPath }) {
+        if replacesSecret
+            ? !difference.fixed.isEmpty : difference.fixed.contains(where: { $0 != SettingKey.optionsPath })
+        {
             context.log.warning("these changes need a restart", ["keys": fixed])
         }
         return .reloaded(changed: difference.changed, needRestart: difference.fixed)
@@ -198,12 +259,15 @@ import Telemetry
     }
 
     private func warnAboutRefusals(_ refusals: [String: String]) {
-        for (key, reason) in refusals { context.log.warning("this node cannot use the cluster's value", ["key": key, "why": reason]) }
+        for (key, reason) in refusals {
+            context.log.warning("this node cannot use the cluster's value", ["key": key, "why": reason])
+        }
     }
 
     // MARK: Changing
 
-    /// Returns the report that the configuration would lead to. It throws if the node could not use a value that it can use now.
+    /// Returns the report that the configuration would lead to. It throws if the node could not use a value that it can
+    /// use now.
     func preview(_ candidate: ClusterConfiguration, changing keys: [String], files: String? = nil) throws(ReplyError)
         -> (report: ConfigReport, settings: NodeSettings)
     {
@@ -211,10 +275,15 @@ import Telemetry
         do throws(ConfigurationFailure) { new = try resolve(candidate, files: files) } catch {
             throw ReplyError(.badRequest, "its own configuration has an error: \(error)")
         }
-        if let refusal = new.refusals.sorted(by: <).first(where: { keys.contains($0.key) || wanted.refusals[$0.key] == nil }) {
+        if let refusal = new.refusals.sorted(by: <).first(where: {
+            keys.contains($0.key) || wanted.refusals[$0.key] == nil
+        }) {
             throw ReplyError(.badRequest, refusal.value)
         }
-        return (SettingsComparison(running: context.settings, wanted: new, configuration: candidate, trial: trial).report, new.settings)
+        return (
+            SettingsComparison(running: context.settings, wanted: new, configuration: candidate, trial: trial).report,
+            new.settings
+        )
     }
 
     /// Stores another version, and applies it. A refused reload shows in `report`, and is not an error.
@@ -222,11 +291,18 @@ import Telemetry
         let old: ClusterConfiguration = configuration
         do throws(SystemError) { try ConfigurationFile(in: context.directory.path).store(new) } catch {
             context.log.warning("the cluster's configuration was not stored", ["error": "\(error)"])
-            throw ReplyError(.notReady, "the cluster's configuration cannot be stored: \(error); check the space of the data directory")
+            throw ReplyError(
+                .notReady,
+                "the cluster's configuration cannot be stored: \(error); check the space of the data directory"
+            )
         }
         context.clusterConfiguration = new
         guard new.entries != old.entries else { return }
-        guard (new.keys + old.keys).contains(where: { new[$0] != old[$0] && ClusterKeys.affectsSettings($0, of: "\(context.id)") }) else {
+        guard
+            (new.keys + old.keys).contains(where: {
+                new[$0] != old[$0] && ClusterKeys.affectsSettings($0, of: "\(context.id)")
+            })
+        else {
             return summarize(reloadError: report.reloadError)
         }
         _ = try? reload(by: "the cluster's configuration")
@@ -234,7 +310,9 @@ import Telemetry
 }
 
 extension ClusterSettings {
-    fileprivate var validSecrets: Set<[UInt8]> { Set(([secret, formerSecretFile?.secret].compactMap(\.self) + acceptedSecrets).map(\.bytes)) }
+    fileprivate var validSecrets: Set<[UInt8]> {
+        Set(([secret, formerSecretFile?.secret].compactMap(\.self) + acceptedSecrets).map(\.bytes))
+    }
 }
 
 extension Moment {

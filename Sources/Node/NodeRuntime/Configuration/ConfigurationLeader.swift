@@ -58,24 +58,37 @@ import PeerTransport
         guard let queuedCount = writer?.queuedCount else {
             throw ReplyError(.notMaster, "nothing was changed, because node \(context.id) is not the master")
         }
-        guard queuedCount < Self.queuedMax else { throw ReplyError(.badRequest, "nothing was changed, because too many changes are waiting") }
+        guard queuedCount < Self.queuedMax else {
+            throw ReplyError(.badRequest, "nothing was changed, because too many changes are waiting")
+        }
         var values: [String: String?] = change.values
         // Release 0.3.0 has stored each spelling of an option by itself.
-        for key in context.clusterConfiguration.values.keys where values[key] == nil && values[ClusterKeys.normalized(key)] != nil {
+        for key in context.clusterConfiguration.values.keys
+        where values[key] == nil && values[ClusterKeys.normalized(key)] != nil {
             values[key] = .some(nil)
         }
         let record: [ClusterConfiguration.Change] = change.values.sorted { $0.key < $1.key }.compactMap { key, value in
             let former: String? = node.configuration.report[key]?.clusterValue ?? context.clusterConfiguration[key]
-            let shown: (String?) -> String? = { ClusterKeys.isFile(key) || isSecretOption(key, value: $0 ?? "") ? $0.map { _ in "(hidden)" } : $0 }
+            let shown: (String?) -> String? = {
+                ClusterKeys.isFile(key) || isSecretOption(key, value: $0 ?? "") ? $0.map { _ in "(hidden)" } : $0
+            }
             let command: String = change.isBackupAccess ? "backup enable" : value == nil ? "config unset" : "config set"
             return value == former || key == UpgradeRecord.key
                 ? nil
                 : ClusterConfiguration.Change(
-                    time: .wallClock, author: author, command: command, key: key, value: shown(value), formerValue: shown(former))
+                    time: .wallClock,
+                    author: author,
+                    command: command,
+                    key: key,
+                    value: shown(value),
+                    formerValue: shown(former)
+                )
         }
         requestCount += 1
         requests[requestCount] = Request(change: change, done: done)
-        handle { [requestCount] in $0.propose(ConfigurationWriter.Proposal(id: requestCount, values: values, record: record), $1) }
+        handle { [requestCount] in
+            $0.propose(ConfigurationWriter.Proposal(id: requestCount, values: values, record: record), $1)
+        }
     }
 
     /// Answers `PeerRequest.fetchConfiguration`. A member may publish only its own labels.
@@ -83,8 +96,8 @@ import PeerTransport
         guard !context.splitSide.excludes(member) else { return .failed }
         handle { $0.received(copy, from: member, $1) }
         let own: [String: String?] = labels.filter { key, value in
-            [NodeEntry.site, .nonVoter].contains { $0.key(of: member) == key } && ClusterKeys.formProblem(of: key, value: value) == nil
-                && context.clusterConfiguration[key] != value
+            [NodeEntry.site, .nonVoter].contains { $0.key(of: member) == key }
+                && ClusterKeys.formProblem(of: key, value: value) == nil && context.clusterConfiguration[key] != value
         }
         if !own.isEmpty { amend { $0.setting(own, author: "node") } }
         return writer?.isReady == true ? .configuration(context.clusterConfiguration) : .failed
@@ -109,10 +122,16 @@ import PeerTransport
     }
 
     /// - Parameter epoch: the epoch of the request to which the event is the answer, if it is one.
-    private func handle(in epoch: Epoch? = nil, _ event: (inout ConfigurationWriter, ConfigurationWriter.View) -> [ConfigurationWriter.Action]) {
+    private func handle(
+        in epoch: Epoch? = nil,
+        _ event: (inout ConfigurationWriter, ConfigurationWriter.View) -> [ConfigurationWriter.Action]
+    ) {
         followRole()
         guard var machine = writer, machine.epoch == epoch ?? machine.epoch else { return }
-        let actions: [ConfigurationWriter.Action] = event(&machine, ConfigurationWriter.View(context.membership.memberSet, nowMs: EventLoop.nowMs()))
+        let actions: [ConfigurationWriter.Action] = event(
+            &machine,
+            ConfigurationWriter.View(context.membership.memberSet, nowMs: EventLoop.nowMs())
+        )
         writer = machine
         for action in actions { perform(action, in: machine.epoch) }
     }
@@ -133,7 +152,10 @@ import PeerTransport
         guard let member = context.membership.memberSet.member(id), !context.splitSide.excludes(id) else {
             return handle(in: epoch) { $0.answered(by: id, copy: nil, $1) }
         }
-        PeerClient(context, id, node.elections.address(of: member).description).sendRequestAndClose(request, milliseconds: Self.exchangeTimeoutMs) {
+        PeerClient(context, id, node.elections.address(of: member).description).sendRequestAndClose(
+            request,
+            milliseconds: Self.exchangeTimeoutMs
+        ) {
             [self] reply in
             handle(in: epoch) { $0.answered(by: id, copy: reply?.configuration, $1) }
         }
@@ -142,7 +164,8 @@ import PeerTransport
     private func check(_ proposal: Int, on id: NodeID, in epoch: Epoch) {
         guard let change = requests[proposal]?.change else { return }
         let isLinked: Bool = id == context.id || node.roles.current.master?.slaves.profiles[id] != nil
-        relay(.config(.check(change)), id, isLinked ? Self.checkTimeoutMs : Self.unlinkedCheckTimeoutMs) { [self] result in
+        relay(.config(.check(change)), id, isLinked ? Self.checkTimeoutMs : Self.unlinkedCheckTimeoutMs) {
+            [self] result in
             var verdict: ConfigurationWriter.Verdict = .accepts
             if case .failure(let error) = result {
                 requests[proposal]?.objections[id] = error.messageText
@@ -155,17 +178,24 @@ import PeerTransport
     /// Only an error with the code `notReady` leaves the outcome open.
     private func answer(_ proposal: Int, _ outcome: ConfigurationWriter.Outcome) {
         guard let request = requests.removeValue(forKey: proposal) else { return }
-        func fail(_ code: ProtocolErrorCode, _ reason: String) { request.done(.failure(ReplyError(code, "nothing was changed, because \(reason)"))) }
+        func fail(_ code: ProtocolErrorCode, _ reason: String) {
+            request.done(.failure(ReplyError(code, "nothing was changed, because \(reason)")))
+        }
         switch outcome {
         case .stored(let revision): request.done(.success(.changed(revision: revision)))
         case .refused(let id): fail(.badRequest, "node \(id) refuses: \(request.objections[id] ?? "-")")
         case .noQuorum:
             let reasons: [String] = request.objections.sorted { $0.key < $1.key }.map { "\nNode \($0): \($1)" }
             fail(.noQuorum, "no majority of the voting nodes answers; see ddbnode status" + reasons.joined())
-        case .notStoredLocally: fail(.badRequest, "the master cannot store it: \(request.objections[context.id] ?? "see its log")")
-        case .tooLarge: fail(.badRequest, "the cluster's configuration would exceed \(ClusterConfiguration.bytesMax >> 10) KiB")
+        case .notStoredLocally:
+            fail(.badRequest, "the master cannot store it: \(request.objections[context.id] ?? "see its log")")
+        case .tooLarge:
+            fail(.badRequest, "the cluster's configuration would exceed \(ClusterConfiguration.bytesMax >> 10) KiB")
         case .deposed: fail(.notMaster, "node \(context.id) is no longer the master; see ddbnode status")
-        case .unknown: request.done(.failure(ReplyError(.notReady, "the master has lost its majority while the nodes stored the change")))
+        case .unknown:
+            request.done(
+                .failure(ReplyError(.notReady, "the master has lost its majority while the nodes stored the change"))
+            )
         }
     }
 }

@@ -25,7 +25,9 @@ import SystemIO
 
     private func renewCertificate() throws(ReplyError) -> [String: String] {
         let generated: String = ClientCertificates.generatedCertificatePath(in: directory)
-        if let obstacle = keeper.obstacleToRestart { throw ReplyError(.badRequest, "its configuration has an error: \(obstacle)") }
+        if let obstacle = keeper.obstacleToRestart {
+            throw ReplyError(.badRequest, "its configuration has an error: \(obstacle)")
+        }
         FileIO.removeIfPresent(generated)
         try keeper.reload(by: "an operator's command")
         let tls: TLSSettings = context.settings.tls
@@ -34,7 +36,8 @@ import SystemIO
             throw ReplyError(.badRequest, "a certificate in \(tls.certificatePath ?? generated) \(reason)")
         }
         let values: [String: String] = [
-            "certificate": tls.certificatePath == nil ? "generated" : "reloaded", "file": tls.certificatePath ?? generated,
+            "certificate": tls.certificatePath == nil ? "generated" : "reloaded",
+            "file": tls.certificatePath ?? generated,
         ]
         return values.merging(context.certificateDaysLeft.map { ["days_left": "\($0)"] } ?? [:]) { $1 }
     }
@@ -48,13 +51,22 @@ import SystemIO
         do throws(ConfigProblems) { cluster = try keeper.resolver.source.load().get().settings.cluster } catch {
             throw ReplyError(.badRequest, "its configuration has an error: \(error)")
         }
-        guard let configured = cluster.secret, context.hasClusterSecret else { throw ReplyError(.badRequest, "it has no secret to rotate") }
-        if let mismatch = keeper.configuredSecretMismatch { throw ReplyError(.badRequest, "\(mismatch); put the cluster's secret there") }
+        guard let configured = cluster.secret, context.hasClusterSecret else {
+            throw ReplyError(.badRequest, "it has no secret to rotate")
+        }
+        if let mismatch = keeper.configuredSecretMismatch {
+            throw ReplyError(.badRequest, "\(mismatch); put the cluster's secret there")
+        }
         guard cluster.formerSecretFile == nil else {
-            throw ReplyError(.badRequest, "it is in a rotation by hand; take cluster.formerSecretFile out of its configuration first")
+            throw ReplyError(
+                .badRequest,
+                "it is in a rotation by hand; take cluster.formerSecretFile out of its configuration first"
+            )
         }
         var state: RotatedSecret
-        do throws(ConfigurationFailure) { state = RotatedSecret(configured: configured, stored: try RotatedSecret(in: directory)) } catch {
+        do throws(ConfigurationFailure) {
+            state = RotatedSecret(configured: configured, stored: try RotatedSecret(in: directory))
+        } catch {
             throw ReplyError(.notReady, error.description)
         }
         guard action != .accept || !state.isSettled(on: new) else { return ["unchanged": "true"] }
@@ -63,14 +75,18 @@ import SystemIO
         } else if !(action == .use ? state.use(new) : state.retire(allBut: new)) {
             throw ReplyError(.notReady, "another rotation has begun on it")
         }
-        do throws(SystemError) { try state.store(in: directory) } catch { throw ReplyError(.notReady, "the secret cannot be stored: \(error)") }
+        do throws(SystemError) { try state.store(in: directory) } catch {
+            throw ReplyError(.notReady, "the secret cannot be stored: \(error)")
+        }
         let copy: [String: String] = action == .retire ? try replaceConfigured(cluster, with: state) : [:]
         try keeper.reload(by: "the rotation of the secret")
         return copy.merging(["gateways_waiting": "\(gateways.countAwaitingKey)"]) { $1 }
     }
 
     /// Returns a value that names the copy of the secret if the configuration still has the former one.
-    private func replaceConfigured(_ cluster: ClusterSettings, with state: RotatedSecret) throws(ReplyError) -> [String: String] {
+    private func replaceConfigured(_ cluster: ClusterSettings, with state: RotatedSecret) throws(ReplyError) -> [String:
+        String]
+    {
         let copy: String = Self.copyPath(in: directory)
         if let path = cluster.secretFile, !cluster.usesSharedSecretFile, (try? state.write(toSecretFile: path)) != nil {
             [RotatedSecret.path(in: directory), copy].forEach(FileIO.removeIfPresent)

@@ -27,16 +27,23 @@ struct SettingsComparison {
             settings[key] = setting
         }
         if let formerSQLMode {
-            settings[Self.sqlMode, default: ConfigReport.Setting(Self.sqlMode, origin: SettingOrigin.builtIn.rawValue)].value = formerSQLMode
+            settings[Self.sqlMode, default: ConfigReport.Setting(Self.sqlMode, origin: SettingOrigin.builtIn.rawValue)]
+                .value = formerSQLMode
             settings[Self.sqlMode]?.state = .pending
         }
-        return ConfigReport(revision: configuration.revision, settings: settings.values.sorted { $0.key < $1.key }, reloadError: reloadError)
+        return ConfigReport(
+            revision: configuration.revision,
+            settings: settings.values.sorted { $0.key < $1.key },
+            reloadError: reloadError
+        )
     }
 
     /// The settings as the configuration gives them, without those of `SET GLOBAL`.
     private var configured: [ConfigReport.Setting] {
         var (now, next): ([String: String], [String: String]) = (running.displayValues, wanted.settings.displayValues)
-        for option in appliedOptions { now[ClusterKeys.optionPrefix + option] = next[ClusterKeys.optionPrefix + option] }
+        for option in appliedOptions {
+            now[ClusterKeys.optionPrefix + option] = next[ClusterKeys.optionPrefix + option]
+        }
         let cluster: [String: String?] = ClusterKeys.normalized(configuration.values)
         let failure: StartTrial.Failure? = trial.failure(in: configuration)
         let clusterKeys: [String] = cluster.keys.filter(ClusterKeys.isSettable)
@@ -68,7 +75,8 @@ struct SettingsComparison {
         summary.isReloadRefused = report.reloadError != nil
         for setting in configured where !ClusterKeys.isFile(setting.key) {
             let isShared: Bool =
-                ClusterKeys.option(in: setting.key).map { !ClusterKeys.sizingOptions.contains($0) } ?? NodeSettings.sharedKeys.contains(setting.key)
+                ClusterKeys.option(in: setting.key).map { !ClusterKeys.sizingOptions.contains($0) }
+                ?? NodeSettings.sharedKeys.contains(setting.key)
             if isShared { summary.sharedValues[setting.key] = setting.value.map { String($0.prefix(500)) } }
         }
         return summary

@@ -17,11 +17,15 @@ import SystemIO
     let wanted: SettingsResolver.Resolved
 
     /// - Parameter own: the settings without the cluster's values.
-    init(_ own: LoadedSettings, _ source: SettingsSource, _ directory: NodeDirectory, address: String) throws(StartProblem) {
+    init(_ own: LoadedSettings, _ source: SettingsSource, _ directory: NodeDirectory, address: String)
+        throws(StartProblem)
+    {
         let resolver: SettingsResolver = SettingsResolver(source, directory: directory.path)
         func resolve(_ configuration: ClusterConfiguration) throws(ConfigurationFailure) -> SettingsResolver.Resolved {
             // The file may be a pipe, which can be read only once.
-            guard !configuration.values.isEmpty || FileIO.exists(RotatedSecret.path(in: directory.path)) else { return .init(own) }
+            guard !configuration.values.isEmpty || FileIO.exists(RotatedSecret.path(in: directory.path)) else {
+                return .init(own)
+            }
             return try resolver.resolve(configuration, node: directory.state.id?.description) {
                 ClientCertificates.problem(with: $0.tls, in: directory.path, address: address, replacing: nil)
             }
@@ -33,7 +37,9 @@ import SystemIO
             try? ConfigurationFile(in: directory.path).writeFiles(of: configuration)
             wanted = try resolve(configuration)
             trial = StartTrial(configuration, directory: directory.path)
-            settings = trial.failure(in: configuration) == nil ? wanted.settings : try resolve(trial.usable(configuration)).settings
+            settings =
+                trial.failure(in: configuration) == nil
+                ? wanted.settings : try resolve(trial.usable(configuration)).settings
         } catch {
             throw StartProblem(explanation: error.description, code: ExitCode.usage)
         }

@@ -15,14 +15,17 @@ import SessionRuntime
 
 /// Brings the database from "accepts connections" to "serves clients", each time that it comes up.
 ///
-///     up ─► version and settings checked ─► schema read ─► own tables created ─► existing data checked ─► configured by the role ─► open for clients
+///     up ─► version and settings checked ─► schema read ─► own tables created ─► existing data checked
+///        ─► configured by the role ─► open for clients
 @LoopActor final class DatabaseSupervisor {
     private static let retryMs = 500
 
-    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
+    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at
+    /// once.
     private(set) var hasServedClients = false
     private(set) var version = "-"
-    private(set) lazy var memoryTables = MemoryTables(context.loop, database.schema, log: context.log) { [unowned self] in
+    private(set) lazy var memoryTables = MemoryTables(context.loop, database.schema, log: context.log) {
+        [unowned self] in
         node.roles.isMaster && isServing && !context.isStopping
     } isChangingMaster: { [unowned self] in
         node.roles.isChangingMaster
@@ -55,12 +58,17 @@ import SessionRuntime
         self.onHalted = onHalted
         self.onStopped = onStopped
         context = node.context
-        sandboxProblem = context.database.isPrivate && !context.isWitness ? Sandbox.ownershipProblem(in: context.directory.path) : nil
+        sandboxProblem =
+            context.database.isPrivate && !context.isWitness
+            ? Sandbox.ownershipProblem(in: context.directory.path) : nil
         tableCheck = TableCheck(node.context.loop, log: node.context.log)
         cascadeCheck = CascadeCheck(context.loop, context.database.schema)
         definitionWatch = DefinitionWatch(
-            context.loop, context.database.schema.shared.definitionChanges,
-            directory: context.database.isPrivate ? context.directory.path + "/mariadb" : nil, log: context.log)
+            context.loop,
+            context.database.schema.shared.definitionChanges,
+            directory: context.database.isPrivate ? context.directory.path + "/mariadb" : nil,
+            log: context.log
+        )
     }
 
     private var database: LocalDatabase { context.database }
@@ -69,18 +77,27 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? {
         if database.server?.isUpgrading == true {
-            return ReplyError(.notReady, "node \(context.id) upgrades its database's files; see upgrade.log in its data directory")
+            return ReplyError(
+                .notReady,
+                "node \(context.id) upgrades its database's files; see upgrade.log in its data directory"
+            )
         }
         return blockingError.map { node.roles.current.activeRole?.notReady ?? $0 }
     }
     var healthProblems: [String?] {
-        [ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem, node.clientAccess.defaultsProblem]
-            + (node.roles.isMaster ? [crashProblem, database.sequenceProblem, cascadeCheck.problem, memoryTables.healthProblem] : [])
+        [
+            ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem,
+            node.clientAccess.defaultsProblem,
+        ]
+            + (node.roles.isMaster
+                ? [crashProblem, database.sequenceProblem, cascadeCheck.problem, memoryTables.healthProblem] : [])
     }
 
     private var schemaProblem: String? {
         database.schema.failure.flatMap {
-            $0.lostConnection ? nil : "This node cannot read the definitions of tables or routines (\($0.messageText)): see mariadb.log."
+            $0.lostConnection
+                ? nil
+                : "This node cannot read the definitions of tables or routines (\($0.messageText)): see mariadb.log."
         }
     }
 
@@ -88,16 +105,26 @@ import SessionRuntime
     private var crashProblem: String? {
         guard case .inconsistent(let why) = context.replicationLog.crashRecovery.verdict else { return nil }
         if context.directory.state.inDoubtXIDs == nil, context.membership.memberSet.members.count == 1 {
-            return "This master may differ from its log: \(why). Check that statement, make a new base backup, and restart the node."
+            return
+                """
+                This master may differ from its log: \(why). Check that statement, make a new base backup, and restart \
+                the node.
+                """
         }
         let advice: String = context.directory.state.inDoubtXIDs == nil ? "Run" : "Do not end them here: run"
-        return "This master may differ from its log: \(why). \(advice) .switchover, after which this node rebuilds itself."
+        return
+            "This master may differ from its log: \(why). \(advice) .switchover, after which this node rebuilds itself."
     }
 
     /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
     func createServer() -> Bool {
         do {
-            database.server = try DatabaseServer(context.loop, context.settings, directory: context.directory.path, log: context.log) { [self] in
+            database.server = try DatabaseServer(
+                context.loop,
+                context.settings,
+                directory: context.directory.path,
+                log: context.log
+            ) { [self] in
                 handle($0)
             }
         } catch {
@@ -120,14 +147,19 @@ import SessionRuntime
         switch event {
         case .up(let version):
             self.version = version
-            // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
-            if context.membership.memberSet.members.count == 1 { try? context.replicationLog.crashRecovery.databaseReconciled() }
+            // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the
+            // report stays.
+            if context.membership.memberSet.members.count == 1 {
+                try? context.replicationLog.crashRecovery.databaseReconciled()
+            }
             context.replicationLog.crashRecovery.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
         case .down(let reason):
             database.pendingDDL?.databaseEnded(cleanly: false)
-            blockClients(ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly"))
+            blockClients(
+                ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly")
+            )
             node.roles.current.activeRole?.databaseIsDown()
             connect(to: nil)
         case .failed(let reason):
@@ -171,8 +203,8 @@ import SessionRuntime
         connect(to: nil)
     }
 
-    /// Ends a former master's use of its database. It is killed, so that no commit that waits for a quorum can complete, unless it can
-    /// be shown to have none.
+    /// Ends a former master's use of its database. It is killed, so that no commit that waits for a quorum can
+    /// complete, unless it can be shown to have none.
     ///
     /// - Parameter position: in a planned change, the end of the log that a quorum has.
     func fence(keepingServerAt position: Position?) {
@@ -198,9 +230,11 @@ import SessionRuntime
     /// Prepares the database again if it was being prepared for the previous role.
     func roleChanged() { if database.isUp, !isServing { checkServer() } }
 
-    /// The returned callback does nothing once a later preparation has begun. Concurrent preparations would race: one could record the
-    /// accounts' fingerprint while the other changes their privileges.
-    private func nextStep<each Value>(_ step: @escaping @LoopActor (repeat each Value) -> Void) -> @LoopActor (repeat each Value) -> Void {
+    /// The returned callback does nothing once a later preparation has begun. Concurrent preparations would race: one
+    /// could record the accounts' fingerprint while the other changes their privileges.
+    private func nextStep<each Value>(_ step: @escaping @LoopActor (repeat each Value) -> Void)
+        -> @LoopActor (repeat each Value) -> Void
+    {
         let preparation: Int = preparationCount
         return { [self] (value: repeat each Value) in if preparation == preparationCount { step(repeat each value) } }
     }
@@ -213,24 +247,37 @@ import SessionRuntime
                 let server: ServerSupport
                 do { server = try result.get() } catch { return retryPreparation("\(error)") }
                 if let refusal = server.unsupportedReason { return node.fail(refusal) }
-                if let warning = server.untestedVersionWarning, context.clusterWideServerSettings.isEmpty { context.log.warning(warning) }
+                if let warning = server.untestedVersionWarning, context.clusterWideServerSettings.isEmpty {
+                    context.log.warning(warning)
+                }
                 context.clusterWideServerSettings = server.settingsThatMustMatch(isPrivate: database.isPrivate)
                 if database.isPrivate { readSessionDefaults() } else { checkExternalDatabase(server) }
-            })
+            }
+        )
     }
 
     private func checkExternalDatabase(_ server: ServerSupport) {
-        if case .slave = node.roles.current, let host = context.settings.database.host, !NodeAddress(host: host, port: 0).isLoopback {
+        if case .slave = node.roles.current, let host = context.settings.database.host,
+            !NodeAddress(host: host, port: 0).isLoopback
+        {
             return node.fail(
-                "a slave's external database replicates from the node over loopback, so it must run on the same machine; it is at \(host)")
+                """
+                a slave's external database replicates from the node over loopback, so it must run on the same \
+                machine; it is at \(host)
+                """
+            )
         }
         ExternalCheck(database, server, role: role).run(
             done: nextStep { [self] problems in
                 guard problems.isEmpty else {
-                    return node.fail("the external database is not fit for a \(role.rawValue):" + problems.map { "\n  - \($0)" }.joined())
+                    return node.fail(
+                        "the external database is not fit for a \(role.rawValue):"
+                            + problems.map { "\n  - \($0)" }.joined()
+                    )
                 }
                 database.detectProxyProtocol(nextStep(readSessionDefaults))
-            })
+            }
+        )
     }
 
     private func readSessionDefaults() {
@@ -238,17 +285,23 @@ import SessionRuntime
             nextStep { [self] error in
                 if let error { return retryPreparation("the global variables can't be read: \(error)") }
                 node.importKeeper.readPhase()
-                node.clientAccess.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { readSchema() } })
-            })
+                node.clientAccess.loadDefaults(
+                    nextStep { [self] error in if let error { retryPreparation("\(error)") } else { readSchema() } }
+                )
+            }
+        )
     }
 
     private func readSchema() {
         database.schema.afterReading(
             nextStep { [self] in
                 // A slave must know its MEMORY tables before anything opens one.
-                guard let error = database.schema.failure, !database.schema.hasListedTables else { return createOwnTables() }
+                guard let error = database.schema.failure, !database.schema.hasListedTables else {
+                    return createOwnTables()
+                }
                 retryPreparation("the tables can't be listed: \(error)")
-            })
+            }
+        )
     }
 
     private func createOwnTables() {
@@ -257,22 +310,34 @@ import SessionRuntime
             done: nextStep { [self] result in
                 ownTablesProblem = nil
                 switch result {
-                case .failure(let error) where error.isAccessDenied && !database.isPrivate: continueWithoutOwnTables(error)
+                case .failure(let error) where error.isAccessDenied && !database.isPrivate:
+                    continueWithoutOwnTables(error)
                 case .failure(let error): retryPreparation("the node's own tables can't be created: \(error)")
                 case .success:
                     driftMonitor.recordAccountsFingerprint(
                         nextStep { [self] error in
-                            if let error { retryPreparation("the node's own accounts can't be read: \(error)") } else { checkExistingData() }
-                        })
+                            if let error {
+                                retryPreparation("the node's own accounts can't be read: \(error)")
+                            } else {
+                                checkExistingData()
+                            }
+                        }
+                    )
                 }
-            })
+            }
+        )
     }
 
     /// A master needs its own tables only for transaction IDs. A slave needs them to apply the log.
     private func continueWithoutOwnTables(_ error: DatabaseError) {
         let advice = "GRANT ALL ON ddbnode.* TO the node's account WITH GRANT OPTION, and restart the node"
-        guard role == .master else { return node.fail("the node cannot create its own tables in the external database (\(error)): \(advice)") }
-        context.log.warning("the node cannot create its own tables, so transaction ids do not work", ["why": "\(error)", "do": advice])
+        guard role == .master else {
+            return node.fail("the node cannot create its own tables in the external database (\(error)): \(advice)")
+        }
+        context.log.warning(
+            "the node cannot create its own tables, so transaction ids do not work",
+            ["why": "\(error)", "do": advice]
+        )
         ownTablesProblem = "This node cannot create its own tables, so transaction ids do not work: \(advice)."
         checkExistingData()
     }
@@ -283,7 +348,8 @@ import SessionRuntime
             ? .master(serverID: node.roles.serverID, epoch: node.elections.epoch)
             : .slave(journalEnd: context.replicationLog.journal?.writtenPosition ?? .start)
         ExistingDataCheck(
-            context: context, use: use,
+            context: context,
+            use: use,
             done: nextStep { [self] outcome in
                 switch outcome {
                 case .ready(let position):
@@ -293,7 +359,8 @@ import SessionRuntime
                             if let problem { return retryPreparation(problem) }
                             guard role == .master else { return handToRole(at: position) }
                             SequenceRepair(database, context.log).run(nextStep { [self] in handToRole(at: position) })
-                        })
+                        }
+                    )
                 case .retry(let reason): retryPreparation(reason)
                 case .refused(let reason): node.fail(reason)
                 }
@@ -314,7 +381,8 @@ import SessionRuntime
     private func retryPreparation(_ reason: String) {
         context.log.warning("the database could not be prepared; trying again", ["why": reason])
         context.loop.cancel(retryTimer)
-        retryTimer = context.loop.after(milliseconds: Self.retryMs) { [self] in if !context.isStopping { roleChanged() } }
+        retryTimer = context.loop.after(milliseconds: Self.retryMs) { [self] in if !context.isStopping { roleChanged() }
+        }
     }
 
     // MARK: Serving
@@ -323,7 +391,12 @@ import SessionRuntime
         let tookMs = isServing ? 0 : EventLoop.nowMs() - blockedSinceMs
         node.clientAccess.openDatabase()
         configuration.formerSQLMode = node.clientAccess.formerSQLMode
-        if hasServedClients { context.log.logAndAudit("serving again", ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]) }
+        if hasServedClients {
+            context.log.logAndAudit(
+                "serving again",
+                ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]
+            )
+        }
         unblockClients()
         if role == .master { memoryTables.masterBeganServing() }
         node.importKeeper.tick()
@@ -345,10 +418,12 @@ extension DatabaseSupervisor: GlobalVariablesDelegate {
     var settingsDuty: GlobalVariablesKeeper.Duty {
         guard isServing, !context.isStopping else { return .none }
         guard node.roles.isMaster else { return .slave }
-        return node.roles.isChangingMaster || node.roles.current.activeRole?.writeRefusal != nil ? .pausedMaster : .master
+        return node.roles.isChangingMaster || node.roles.current.activeRole?.writeRefusal != nil
+            ? .pausedMaster : .master
     }
 
-    /// Gives all sessions the current global values. A session on a slave would otherwise read and write under different ones.
+    /// Gives all sessions the current global values. A session on a slave would otherwise read and write under
+    /// different ones.
     ///
     /// No application writes while an import runs, so the source's `sql_mode` need not wait for a restart.
     func reloadDefaults(_ done: @escaping @LoopActor () -> Void) {
@@ -362,7 +437,9 @@ extension DatabaseSupervisor: GlobalVariablesDelegate {
     /// A slave can receive an import's settings before it has read the phase.
     func importPhaseChanged() {
         guard settingsDuty != .none else { return }
-        node.clientAccess.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in if hasChanged { renewClientConnections() } }
+        node.clientAccess.reloadDefaults(allowsNewParsing: true) { [self] hasChanged in
+            if hasChanged { renewClientConnections() }
+        }
     }
 
     var configuration: ConfigurationKeeper { node.configuration }

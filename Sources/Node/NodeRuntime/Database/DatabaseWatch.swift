@@ -9,11 +9,13 @@ import NodeLogging
 import SessionRuntime
 import Slave
 
-/// Checks the database's required settings and the node's accounts once a second, and corrects changes that bypassed the node.
+/// Checks the database's required settings and the node's accounts once a second, and corrects changes that bypassed
+/// the node.
 @LoopActor final class DatabaseWatch {
     /// ER_CON_COUNT_ERROR
     private static let tooManyConnectionsCode: UInt32 = 1040
-    /// ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED, ER_MUST_CHANGE_PASSWORD_LOGIN
+    /// ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED,
+    /// ER_MUST_CHANGE_PASSWORD_LOGIN
     private static let loginErrorCodes: Set<UInt32> = [1045, 1698, 4151, 1862]
 
     /// The number of checks that had to correct something.
@@ -45,26 +47,40 @@ import Slave
         let changes: String = detectedChanges.joined(separator: "; ")
         return [
             foreignWrites.detectedWrite.map {
-                "A write to this slave's database bypassed the node (last GTID \($0)); the database must be rebuilt from another node."
+                """
+                A write to this slave's database bypassed the node (last GTID \($0)); the database must be rebuilt \
+                from another node.
+                """
             },
             isInRecoveryMode
-                ? "The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart the node." : nil,
+                ? """
+                The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and \
+                restart the node.
+                """
+                : nil,
             accountsError.map { "The node cannot check its database accounts for changes: \($0)." },
-            changes.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(changes).",
+            changes.isEmpty
+                ? nil : "The node is reverting changes that were made directly in its database: \(changes).",
         ]
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
     private var required: RequiredSettings? {
-        guard supervisor.isServing, !node.roles.isFencingDatabase, !node.context.isStopping, !node.roles.isChangingMaster, database.isUp else {
+        guard supervisor.isServing, !node.roles.isFencingDatabase, !node.context.isStopping,
+            !node.roles.isChangingMaster, database.isUp
+        else {
             return nil
         }
         var required = RequiredSettings(
-            isMaster: node.roles.isMaster, serverID: node.roles.serverID, isPrivate: database.isPrivate,
-            connectionsMin: database.server?.connectionsMax ?? 0)
+            isMaster: node.roles.isMaster,
+            serverID: node.roles.serverID,
+            isPrivate: database.isPrivate,
+            connectionsMin: database.server?.connectionsMax ?? 0
+        )
         switch node.roles.current {
         case .master(let master) where node.roles.isMaster: required.delaysCommits = master.commitGate.requiresSemiSync
-        case .slave(let slave): (required.delaysCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
+        case .slave(let slave):
+            (required.delaysCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
         case .master, .witness, .none: return nil
         }
         return required
@@ -98,10 +114,13 @@ import Slave
         database.inspect(required) { [self] result in
             let found: LocalDatabase.Inspection
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
-            if found.refusedConnections > lastRefusedConnectionCount ?? .max { node.clients.reportShortage(of: .databaseConnections) }
+            if found.refusedConnections > lastRefusedConnectionCount ?? .max {
+                node.clients.reportShortage(of: .databaseConnections)
+            }
             lastRefusedConnectionCount = found.refusedConnections
             isInRecoveryMode = found.isInRecoveryMode
-            // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is replicated like any other.
+            // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is
+            // replicated like any other.
             if required.isMaster {
                 foreignWrites = ForeignWrites()
             } else {
@@ -110,13 +129,15 @@ import Slave
             if let write = foreignWrites.detectedWrite { rebuild(after: write) }
             compareAccounts { [self] accounts in
                 isChecking = false
-                // Discard the result if the required settings changed during the check, as they do when the role changes.
+                // Discard the result if the required settings changed during the check, as they do when the role
+                // changes.
                 if self.required == required { reportAndRevertChanges(found, accounts) }
             }
         }
     }
 
-    /// Reports whether the node's accounts differ from their fingerprint. They are read again only after a privilege change.
+    /// Reports whether the node's accounts differ from their fingerprint. They are read again only after a privilege
+    /// change.
     private func compareAccounts(_ done: @escaping LocalDatabase.ResultHandler<Bool>) {
         guard let accountsFingerprint else { return done(.success(false)) }
         let changes = node.clients.privilegeWatch.changeCount
@@ -134,7 +155,9 @@ import Slave
         // A database that is down is reported elsewhere.
         if case .failure(let error) = accounts, !error.lostConnection {
             accountsError = error.messageText
-            if accountsError != earlierError { log.warning("the node's accounts in its database can't be read", ["why": "\(error)"]) }
+            if accountsError != earlierError {
+                log.warning("the node's accounts in its database can't be read", ["why": "\(error)"])
+            }
         }
         detectedChanges =
             found.unmetSettings.map { $0.setting.mismatchMessage(found: $0.found) }
@@ -145,7 +168,10 @@ import Slave
             let event = "the database was changed behind the node's back"
             log.error(event, ["what": detectedChanges.joined(separator: "; ")])
             // The audit log gets only the variables' names, because their values may contain SQL.
-            AuditLog.shared.addEvent(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
+            AuditLog.shared.addEvent(
+                event,
+                [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))]
+            )
         }
         correctionCount += 1
         if !unmet.isEmpty { correctSettings(unmet) }
@@ -156,7 +182,12 @@ import Slave
         isChecking = false
         if error.number == Self.tooManyConnectionsCode { node.clients.reportShortage(of: .databaseConnections) }
         guard Self.loginErrorCodes.contains(error.number) else { return }
-        let new = ["it refuses the node's own account (\(error.messageText)); restart the node, which recreates its accounts at every start"]
+        let new = [
+            """
+            it refuses the node's own account (\(error.messageText)); restart the node, which recreates its accounts \
+            at every start
+            """
+        ]
         if detectedChanges != new { log.error("the database refuses the node's login", ["why": "\(error)"]) }
         detectedChanges = new
     }
@@ -167,7 +198,10 @@ import Slave
         for setting in unmet {
             database.correctSetting(setting) { [log] result in
                 guard case .failure(let error) = result else { return }
-                log.error("a setting of the database could not be corrected", ["statement": setting.setGlobalSQL, "why": "\(error)"])
+                log.error(
+                    "a setting of the database could not be corrected",
+                    ["statement": setting.setGlobalSQL, "why": "\(error)"]
+                )
             }
         }
         if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.commitGate.reconfigureDatabase() }
@@ -181,7 +215,10 @@ import Slave
         database.accounts.restoreAccounts(of: server, replacing: replacing) { [self] result in
             if case .failure(let error) = result {
                 guard replacing else { return restoreAccounts(replacing: true) }
-                return log.error("the node's accounts could not be restored", ["why": ServerMessageRedactor.withoutValues("\(error)")])
+                return log.error(
+                    "the node's accounts could not be restored",
+                    ["why": ServerMessageRedactor.withoutValues("\(error)")]
+                )
             }
             database.accounts.readFingerprint { [self] result in
                 guard case .success(let found) = result else { return }
@@ -193,15 +230,23 @@ import Slave
         }
     }
 
-    /// Rebuilds a slave's database from a snapshot after a write that bypassed the node, because no other node has that write.
+    /// Rebuilds a slave's database from a snapshot after a write that bypassed the node, because no other node has that
+    /// write.
     private func rebuild(after write: GTID) {
         let advice = database.isPrivate ? "nothing: the database is rebuilt from another node" : "run .rebuild"
         log.error(
-            "somebody wrote to this slave's database past its node, and those writes will be lost. Write through a node",
-            ["last": "\(write)", "do": advice])
+            """
+            somebody wrote to this slave's database past its node, and those writes will be lost. Write through a node
+            """,
+            ["last": "\(write)", "do": advice]
+        )
         guard database.isPrivate, let slave = node.roles.current.slave, !slave.isTakingSnapshot else { return }
-        do throws(ReplyError) { try slave.rebuilder.forceRebuild("a client wrote directly to its database, past its node", isAutomatic: true) } catch
-        {
+        do throws(ReplyError) {
+            try slave.rebuilder.forceRebuild(
+                "a client wrote directly to its database, past its node",
+                isAutomatic: true
+            )
+        } catch {
             log.error("this slave can't be rebuilt yet", ["why": error.messageText])
         }
     }

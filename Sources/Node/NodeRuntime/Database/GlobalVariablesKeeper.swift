@@ -16,7 +16,8 @@ import StatementGate
     func settingsChanged(_ done: @escaping @LoopActor () -> Void)
 }
 
-/// Keeps the local server's global variables equal to those that `SET GLOBAL` and `ddbnode config set` have given the cluster.
+/// Keeps the local server's global variables equal to those that `SET GLOBAL` and `ddbnode config set` have given the
+/// cluster.
 ///
 /// It also runs the event scheduler while this node is master.
 @LoopActor final class GlobalVariablesKeeper {
@@ -56,13 +57,22 @@ import StatementGate
 
     var healthProblem: String? {
         if let (name, message) = admin?.lastingRefusal {
-            return "This node's database refuses the cluster's \(name) (\(message)): set another value, or DEFAULT, on the master."
+            return
+                """
+                This node's database refuses the cluster's \(name) (\(message)): set another value, or DEFAULT, on the \
+                master.
+                """
         }
         return lastError.map { "The global variables or the events' statuses can't be applied: \($0)." }
     }
 
     /// The reply to `.settings`.
-    var table: AdminTable { AdminTable(["name", "value"], (admin?.stored.all ?? []).sorted { $0.name < $1.name }.map { [$0.name, $0.value] }) }
+    var table: AdminTable {
+        AdminTable(
+            ["name", "value"],
+            (admin?.stored.all ?? []).sorted { $0.name < $1.name }.map { [$0.name, $0.value] }
+        )
+    }
 
     /// Nil means that the database is down.
     func setTarget(_ target: DatabaseTarget?, isNewRun: Bool) {
@@ -99,7 +109,11 @@ import StatementGate
     }
 
     /// Replicates what a client's statement has changed on this master.
-    func record(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor (ReplyError?) -> Void) {
+    func record(
+        _ assignments: [GlobalAssignment],
+        by author: String,
+        _ done: @escaping @LoopActor (ReplyError?) -> Void
+    ) {
         guard delegate.settingsDuty == .master || delegate.settingsDuty == .pausedMaster else {
             return done(assignments.isEmpty ? nil : Self.notStored("this node is not the master"))
         }
@@ -112,7 +126,12 @@ import StatementGate
             queuedNames.removeFirst(assignments.count)
             let before: [StoredGlobals.Setting] = admin.stored.all
             storeAndCheck(assignments, admin, isForClient: true) { [self] error in
-                delegate.configuration.recordGlobals(assignments.map(\.name), from: before, to: admin.stored.all, by: author)
+                delegate.configuration.recordGlobals(
+                    assignments.map(\.name),
+                    from: before,
+                    to: admin.stored.all,
+                    by: author
+                )
                 finish()
                 context.loop.cancel(timer)
                 if !assignments.isEmpty { context.appliedPosition.recordCommitForClient() }
@@ -122,7 +141,10 @@ import StatementGate
     }
 
     private func storeAndCheck(
-        _ new: [GlobalAssignment], _ admin: GlobalsAdmin, isForClient: Bool = false, _ done: @escaping @LoopActor (DatabaseError?) -> Void
+        _ new: [GlobalAssignment],
+        _ admin: GlobalsAdmin,
+        isForClient: Bool = false,
+        _ done: @escaping @LoopActor (DatabaseError?) -> Void
     ) {
         blockedAssignments.removeAll { old in !isLatest(old) || new.contains { $0.name == old.name } }
         let assignments: [GlobalAssignment] = blockedAssignments + new
@@ -134,9 +156,11 @@ import StatementGate
             check(admin, reset: reset, isForClient: isForClient) { done(isBlocked ? nil : result.failure) }
         }
         let duty: Duty = delegate.settingsDuty
-        guard duty == .master || duty == .pausedMaster && isForClient, let wanted = delegate.configuration.recordable, wanted != recordedConfiguration
+        guard duty == .master || duty == .pausedMaster && isForClient, let wanted = delegate.configuration.recordable,
+            wanted != recordedConfiguration
         else { return admin.store(assignments, finish) }
-        // A change of the configuration that has come first would remove these assignments if it were recorded after them.
+        // A change of the configuration that has come first would remove these assignments if it were recorded after
+        // them.
         admin.record(wanted) { [self] result in
             guard result.failure == nil else { return finish(assignments.isEmpty ? .success(()) : result) }
             recordedConfiguration = wanted
@@ -146,11 +170,15 @@ import StatementGate
 
     /// A later change of its option replaces a blocked assignment.
     private func isLatest(_ blocked: GlobalAssignment) -> Bool {
-        context.clusterConfiguration.entries[ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)]?.revision ?? 0 <= blockedRevision
+        context.clusterConfiguration.entries[ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)]?.revision
+            ?? 0 <= blockedRevision
     }
 
     private static func notStored(_ reason: String) -> ReplyError {
-        ReplyError(.noQuorum, "this took effect on this node, but may not have reached the others (\(reason)); send it again")
+        ReplyError(
+            .noQuorum,
+            "this took effect on this node, but may not have reached the others (\(reason)); send it again"
+        )
     }
 
     // MARK: Gateway keys
@@ -161,7 +189,10 @@ import StatementGate
             admin.readRevokedKeys { [log = context.log] result in
                 finish()
                 if let error = result.failure, !error.lostConnection {
-                    log.warning("no gateway is admitted, because the revoked keys can't be read", ["error": error.messageText])
+                    log.warning(
+                        "no gateway is admitted, because the revoked keys can't be read",
+                        ["error": error.messageText]
+                    )
                 }
                 done(try? result.get())
             }
@@ -170,7 +201,9 @@ import StatementGate
 
     func revokeKey(_ id: String, _ done: @escaping @LoopActor (ReplyError?) -> Void) {
         var pending: (@LoopActor (ReplyError?) -> Void)? = done
-        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { pending.take()?(Self.notStored("too few nodes have answered")) }
+        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) {
+            pending.take()?(Self.notStored("too few nodes have answered"))
+        }
         enqueue(else: { pending.take()?(Self.notStored("the database is down")) }) { admin, finish in
             admin.revokeKey(id) { result in
                 finish()
@@ -193,28 +226,48 @@ import StatementGate
         let duty = delegate.settingsDuty
         let nowMs = EventLoop.nowMs()
         guard tasks.isEmpty, duty != .none else { return }
-        if let lastCheck, lastCheck.position == position, lastCheck.duty == duty, nowMs - lastCheck.atMs < Self.idleCheckIntervalMs { return }
+        if let lastCheck, lastCheck.position == position, lastCheck.duty == duty,
+            nowMs - lastCheck.atMs < Self.idleCheckIntervalMs
+        {
+            return
+        }
         lastCheck = (position, duty, nowMs)
         enqueue(else: {}) { [self] admin, finish in storeAndCheck([], admin) { _ in finish() } }
     }
 
-    private func check(_ admin: GlobalsAdmin, reset: [String], isForClient: Bool, _ done: @escaping @LoopActor () -> Void) {
+    private func check(
+        _ admin: GlobalsAdmin,
+        reset: [String],
+        isForClient: Bool,
+        _ done: @escaping @LoopActor () -> Void
+    ) {
         let finish: LocalDatabase.ResultHandler<Void> = { [self] result in
             // A database that is down is reported elsewhere, and a lock that a client holds is no fault.
-            lastError = result.failure.flatMap { $0.lostConnection || $0.number == Self.lockWaitTimeoutErrorNumber ? nil : $0.messageText }
+            lastError = result.failure.flatMap {
+                $0.lostConnection || $0.number == Self.lockWaitTimeoutErrorNumber ? nil : $0.messageText
+            }
             done()
         }
         apply(admin, reset: reset) { [self] result in
             guard case .success = result else { return finish(result) }
             // An external server's scheduler is its operator's business, unless a client has set it.
-            guard let isWanted = admin.schedulerSetting ?? (context.database.isPrivate ? delegate.configuration.runsEvents : nil) else {
+            guard
+                let isWanted = admin.schedulerSetting
+                    ?? (context.database.isPrivate ? delegate.configuration.runsEvents : nil)
+            else {
                 return finish(.success(()))
             }
             // A switchover waits for a client's statement, so the events that it changed are still recorded.
             let duty = delegate.settingsDuty
-            guard duty == .master || duty == .pausedMaster && isForClient else { return admin.setScheduler(isOn: false, finish) }
+            guard duty == .master || duty == .pausedMaster && isForClient else {
+                return admin.setScheduler(isOn: false, finish)
+            }
             admin.synchronizeEvents { result in
-                if case .success = result { admin.setScheduler(isOn: isWanted && duty == .master, finish) } else { finish(result) }
+                if case .success = result {
+                    admin.setScheduler(isOn: isWanted && duty == .master, finish)
+                } else {
+                    finish(result)
+                }
             }
         }
     }
@@ -235,14 +288,20 @@ import StatementGate
         admin.applyStoredGlobals(reset: reset, isPending: isPending) { [self] result in
             guard case .success(let hasChanged) = result else { return done(result.map { _ in }) }
             let finish: @LoopActor () -> Void = { [self] in
-                delegate.configuration.databaseChanged(globals: admin.stored.all, appliedOptions: admin.appliedOptions(among: options.revisions))
+                delegate.configuration.databaseChanged(
+                    globals: admin.stored.all,
+                    appliedOptions: admin.appliedOptions(among: options.revisions)
+                )
                 done(.success(()))
             }
             if hasChanged, delegate.settingsDuty != .none { delegate.settingsChanged(finish) } else { finish() }
         }
     }
 
-    private func enqueue(else fail: Completion, _ task: @escaping @LoopActor (GlobalsAdmin, @escaping Completion) -> Void) {
+    private func enqueue(
+        else fail: Completion,
+        _ task: @escaping @LoopActor (GlobalsAdmin, @escaping Completion) -> Void
+    ) {
         guard let admin else { return fail() }
         tasks.append { task(admin, $0) }
         if tasks.count == 1 { runNextTask() }

@@ -33,8 +33,12 @@ import TextFrontEnd
     private let threads: ClientThreads
     let encryption: Encryption = Encryption(nil, isRequired: false)
     private(set) lazy var clients: ClientLoops = ClientLoops(
-        loop, log, SharedClientState(encryption, outputBytes: settings.limits.totalOutputBytesMax, loops: threads.clientLoopCount), on: threads,
-        host: self, admin: self
+        loop,
+        log,
+        SharedClientState(encryption, outputBytes: settings.limits.totalOutputBytesMax, loops: threads.clientLoopCount),
+        on: threads,
+        host: self,
+        admin: self
     ) { [unowned self] in facts }
     var settings: NodeSettings
     var keys: [GatewayKey] = [] { didSet { encryption.setGatewayKeys(keys) } }
@@ -57,7 +61,14 @@ import TextFrontEnd
     private var lastReportMs: Int = 0
     private var lastLoggedReason: String?
 
-    init(_ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, directory: String, instance: String, log: NodeLog) {
+    init(
+        _ loop: EventLoop,
+        _ threads: ClientThreads,
+        _ settings: NodeSettings,
+        directory: String,
+        instance: String,
+        log: NodeLog
+    ) {
         self.loop = loop
         self.threads = threads
         self.settings = settings
@@ -66,7 +77,12 @@ import TextFrontEnd
         addressBook = AddressBook(loop, directory: directory, log: log)
         historyFile = MasterHistoryFile(loop, directory: directory, log: log)
         locator = MasterLocator(historyFile.history)
-        members = KnownMembers(loop, directory: directory, seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers, log: log)
+        members = KnownMembers(
+            loop,
+            directory: directory,
+            seeds: (settings.masterAddress.map { [$0] } ?? []) + settings.peers,
+            log: log
+        )
     }
 
     var facts: NodeFacts {
@@ -95,7 +111,9 @@ import TextFrontEnd
     private var servingProblem: String? {
         let trouble: String? = master.flatMap { descriptions[$0]?.standing?.trouble }
         return facts.gatewayProblem ?? clients.sharedState.watchdog.healthProblem ?? clients.sharedState.shortageMessage
-            ?? trouble.map { "The master is in the state \($0), so statements may wait or fail: run ddbnode status on a node." }
+            ?? trouble.map {
+                "The master is in the state \($0), so statements may wait or fail: run ddbnode status on a node."
+            }
     }
 
     private var keyFileProblem: String? {
@@ -108,8 +126,12 @@ import TextFrontEnd
 
     private var report: GatewayMessage.Report {
         GatewayMessage.Report(
-            instance: own.instance, name: ProcessEnvironment.hostName, version: DDBVersion.text, slot: own.slot,
-            clientCount: clients.sharedState.slots.clientCount)
+            instance: own.instance,
+            name: ProcessEnvironment.hostName,
+            version: DDBVersion.text,
+            slot: own.slot,
+            clientCount: clients.sharedState.slots.clientCount
+        )
     }
 
     func start() {
@@ -120,11 +142,16 @@ import TextFrontEnd
 
     /// Each tick counts as its nominal time, so that a gateway that was paused does not take its links for silent.
     private func tick() {
-        for address in locator.timePassed(milliseconds: Self.tickMs) { links[address]?.restart(because: "does not answer") }
+        for address in locator.timePassed(milliseconds: Self.tickMs) {
+            links[address]?.restart(because: "does not answer")
+        }
         followMaster()
         let nowMs: Int = EventLoop.nowMs()
         // The network may only have stalled, so requests wait for their master as long as they would wait for another.
-        let patienceMs: Int = max(electionTimeoutMs, locator.isFormerMasterReplaced ? 0 : settings.failover.clientWaitForMasterMs)
+        let patienceMs: Int = max(
+            electionTimeoutMs,
+            locator.isFormerMasterReplaced ? 0 : settings.failover.clientWaitForMasterMs
+        )
         if master == nil, nowMs - masterHeardMs >= patienceMs { clients.broadcast { $0.masterFellSilent() } }
         if nowMs - lastReportMs >= MasterLocator.reportIntervalMs {
             sendReport()
@@ -146,12 +173,15 @@ import TextFrontEnd
     private func checkNewSessions() {
         // A session needs one descriptor for its client and one for the master.
         let descriptors: [Int32] = (0..<2).map { _ in open("/dev/null", O_RDONLY | O_CLOEXEC) }
-        if descriptors.contains(where: { $0 < 0 ? errno == EMFILE || errno == ENFILE : DescriptorReserve.isReserved($0) }) {
+        if descriptors.contains(where: {
+            $0 < 0 ? errno == EMFILE || errno == ENFILE : DescriptorReserve.isReserved($0)
+        }) {
             clients.reportShortage(of: .descriptors)
         }
         for descriptor in descriptors where descriptor >= 0 { close(descriptor) }
         let obstacle: String? =
-            clients.sharedState.lacksDescriptors ? "this gateway has no descriptor left; raise its open-files limit" : clients.sharedState.dialFailure
+            clients.sharedState.lacksDescriptors
+            ? "this gateway has no descriptor left; raise its open-files limit" : clients.sharedState.dialFailure
         guard obstacle != own.sessionObstacle else { return }
         own.sessionObstacle = obstacle
         clients.nodeChanged()
@@ -173,7 +203,8 @@ import TextFrontEnd
             locator.linkEnded(address, reason: nil)
         }
         for address in wanted where links[address] == nil {
-            links[address] = MemberLink(loop, address, encryption, report: { [unowned self] in report }) { [unowned self] in handle($0, from: address)
+            links[address] = MemberLink(loop, address, encryption, report: { [unowned self] in report }) {
+                [unowned self] in handle($0, from: address)
             }
             links[address]?.start()
         }
@@ -210,7 +241,8 @@ import TextFrontEnd
             if address == master { masterHeardMs = EventLoop.nowMs() }
         case .kill(let request, let kill):
             clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, outcome: $0)) }
-        case .renewedKey(let text): if let key = GatewayKey(text: text), !keys.isEmpty, !keys.contains(key) { adopt(key) }
+        case .renewedKey(let text):
+            if let key = GatewayKey(text: text), !keys.isEmpty, !keys.contains(key) { adopt(key) }
         case .revoked:
             locator.keyRevoked()
             links[address]?.restart(because: "has revoked the key")
@@ -221,9 +253,15 @@ import TextFrontEnd
     /// The former key stays, for the nodes that do not have the new secret yet.
     private func adopt(_ key: GatewayKey) {
         keys = [key] + keys.prefix(1)
-        let advice: String = "the cluster has a new secret, and the renewed key is not stored; replace the key before the gateway's next start"
+        let advice: String =
+            """
+            the cluster has a new secret, and the renewed key is not stored; replace the key before the gateway's next \
+            start
+            """
         guard let path = settings.gateway.keyFile else { return log.warning(advice) }
-        do throws(SystemError) { try TextFile.replace(path, with: keys.map(\.text).joined(separator: " ") + "\n") } catch {
+        do throws(SystemError) {
+            try TextFile.replace(path, with: keys.map(\.text).joined(separator: " ") + "\n")
+        } catch {
             return log.warning(advice, ["error": "\(error)"])
         }
         log.notice("the gateway's key was renewed")
@@ -263,7 +301,9 @@ import TextFrontEnd
     }
 
     private func apply(_ message: GatewayMessage?) {
-        guard case .defaults(let version, let replay, let variables)? = message, message != appliedDefaults else { return }
+        guard case .defaults(let version, let replay, let variables)? = message, message != appliedDefaults else {
+            return
+        }
         appliedDefaults = message
         databaseVersion = version
         mastersReplay = ReplayScope(rawValue: replay) ?? .off
@@ -281,11 +321,15 @@ extension Gateway: SessionHost, AdminHandler {
         checkNewSessions()
         let health: Health = healthProblem.map { .problem($0) } ?? .healthy("this gateway forwards to the master.")
         let fields: [StatusField] = [
-            StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name), StatusField("master", facts.masterDescription),
-            StatusField("key", keys.first?.id ?? "-"), StatusField("version", DDBVersion.text),
-            StatusField("clients", max(0, clients.sharedState.slots.clientCount - 1)), StatusField("health", value: .health(health)),
-            StatusField("serving", servingProblem == nil ? "yes" : "no"),
-            StatusField("importing", master.flatMap { descriptions[$0]?.standing?.isImporting }.map { $0 ? "yes" : "no" } ?? "-"),
+            StatusField("role", "gateway"), StatusField("cluster", settings.cluster.name),
+            StatusField("master", facts.masterDescription), StatusField("key", keys.first?.id ?? "-"),
+            StatusField("version", DDBVersion.text),
+            StatusField("clients", max(0, clients.sharedState.slots.clientCount - 1)),
+            StatusField("health", value: .health(health)), StatusField("serving", servingProblem == nil ? "yes" : "no"),
+            StatusField(
+                "importing",
+                master.flatMap { descriptions[$0]?.standing?.isImporting }.map { $0 ? "yes" : "no" } ?? "-"
+            ),
         ]
         done(.success(.status(fields)))
     }

@@ -9,7 +9,8 @@ import Release030Peers
 @LoopActor final class GatewayChannel: ChannelHandler {
     enum Event {
         case message(GatewayMessage)
-        /// The node has answered the greeting with this error of the text protocol. No packet is long enough to begin like one.
+        /// The node has answered the greeting with this error of the text protocol. No packet is long enough to begin
+        /// like one.
         case refused(String)
         case closed(ChannelCloseReason)
     }
@@ -34,7 +35,9 @@ import Release030Peers
         // Release 0.3.0 ignores this message.
         if !hasSentFeatures { write(JSON.encode(GatewayMessage.features(Feature.all))) }
         hasSentFeatures = true
-        if let payload = peerFeatures.contains(.controlMessages) ? JSON.encode(message) : message.releasedPayload { write(payload) }
+        if let payload = peerFeatures.contains(.controlMessages) ? JSON.encode(message) : message.releasedPayload {
+            write(payload)
+        }
     }
 
     private func write(_ payload: [UInt8]) {
@@ -51,15 +54,23 @@ import Release030Peers
     func received(_ bytes: UnsafeRawBufferPointer) {
         guard onEvent != nil, !bytes.isEmpty else { return }
         if !hasReceived, bytes.starts(with: "ERR ".utf8) {
-            onEvent.take()?(.refused(String(decoding: bytes.prefix(500).prefix { (0x20...0x7e).contains($0) }, as: UTF8.self)))
+            onEvent.take()?(
+                .refused(String(decoding: bytes.prefix(500).prefix { (0x20...0x7e).contains($0) }, as: UTF8.self))
+            )
             return channel.close()
         }
         hasReceived = true
         reader.append(bytes)
         var message: GatewayMessage?
         do throws(PacketError) {
-            while try reader.deliverNext({ message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(releasedPayload: $0) }) {
-                if case .features(let features)? = message { peerFeatures = features } else if let message { onEvent?(.message(message.sanitized)) }
+            while try reader.deliverNext({
+                message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(releasedPayload: $0)
+            }) {
+                if case .features(let features)? = message {
+                    peerFeatures = features
+                } else if let message {
+                    onEvent?(.message(message.sanitized))
+                }
             }
         } catch {
             channel.close()

@@ -48,7 +48,8 @@ import Telemetry
     private var links: [Int: Link] = [:]
     private var lastNumber: Int = 0
     private var leases: GatewayLeases = GatewayLeases()
-    /// The revoked keys, and the node's `roleChangeCount` when it read them. An earlier master may have added others since.
+    /// The revoked keys, and the node's `roleChangeCount` when it read them. An earlier master may have added others
+    /// since.
     private var revoked: (ids: Set<String>, roleChangeCount: Int)?
     private var isReadingRevoked: Bool = false
     private var isTickScheduled: Bool = false
@@ -56,7 +57,8 @@ import Telemetry
     private var description: (messages: [GatewayMessage], count: Int) = ([], 0)
     private var pendingKills: [Int: (link: Int, done: @LoopActor (SessionKill.Outcome) -> Void)] = [:]
 
-    init(_ node: any NodeServices, _ database: DatabaseSupervisor, isFirstStartPending: @escaping @LoopActor () -> Bool) {
+    init(_ node: any NodeServices, _ database: DatabaseSupervisor, isFirstStartPending: @escaping @LoopActor () -> Bool)
+    {
         self.node = node
         self.database = database
         self.isFirstStartPending = isFirstStartPending
@@ -66,7 +68,8 @@ import Telemetry
 
     /// Nil unless this node is a master that can admit gateways.
     private var revokedKeys: Set<String>? {
-        node.roles.isMaster && !context.isStopping && revoked?.roleChangeCount == node.roles.roleChangeCount ? revoked?.ids : nil
+        node.roles.isMaster && !context.isStopping && revoked?.roleChangeCount == node.roles.roleChangeCount
+            ? revoked?.ids : nil
     }
 
     var statuses: [GatewayStatus] {
@@ -74,14 +77,21 @@ import Telemetry
         for link in links.values where link.sentHeartbeat?.slot != nil {
             guard let report = link.report else { continue }
             byInstance[report.instance] = GatewayStatus(
-                name: report.name, address: link.address, keyID: link.keyID ?? "", version: report.version, clientCount: report.clientCount)
+                name: report.name,
+                address: link.address,
+                keyID: link.keyID ?? "",
+                version: report.version,
+                clientCount: report.clientCount
+            )
         }
         return byInstance.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.map(\.value)
     }
 
     /// The number of linked gateways that have not been sent the key that follows from the current secret.
     var countAwaitingKey: Int {
-        links.values.count { link in context.encryption.renewedGatewayKey(for: link.channel.channel).map { $0 != link.sentKey } ?? false }
+        links.values.count { link in
+            context.encryption.renewedGatewayKey(for: link.channel.channel).map { $0 != link.sentKey } ?? false
+        }
     }
 
     // MARK: Links
@@ -89,7 +99,8 @@ import Telemetry
     func accept(_ channel: Channel, version: Int, rest: [UInt8]) {
         guard version == GatewayMessage.version, links.count < Self.linksMax else {
             let reason: String =
-                version == GatewayMessage.version ? "it has \(Self.linksMax) gateways already" : "its release is too old for this gateway"
+                version == GatewayMessage.version
+                ? "it has \(Self.linksMax) gateways already" : "its release is too old for this gateway"
             channel.write(Array("ERR BAD-REQUEST HY000 \(reason)\n".utf8))
             return channel.closeWhenSent()
         }
@@ -111,7 +122,9 @@ import Telemetry
             link.report = report
             link.heardAtMs = EventLoop.nowMs()
             if link.sentHeartbeat?.slot != nil { _ = renewLease(of: link) }
-            guard let key = context.encryption.renewedGatewayKey(for: link.channel.channel), key != link.sentKey else { return }
+            guard let key = context.encryption.renewedGatewayKey(for: link.channel.channel), key != link.sentKey else {
+                return
+            }
             link.sentKey = key
             link.channel.send(.renewedKey(key.text))
         case .message(.killed(let request, let outcome)) where pendingKills[request]?.link == number:
@@ -131,8 +144,10 @@ import Telemetry
         let messages: [GatewayMessage] = describeCluster(isAdmitting: isAdmitting)
         if messages != description.messages { description = (messages, description.count + 1) }
         let heartbeat: GatewayMessage.Heartbeat = GatewayMessage.Heartbeat(
-            epoch: node.elections.epoch.rawValue, knowsMaster: node.elections.leader != nil && node.roles.masterAddress != nil,
-            electionTimeoutMs: context.settings.failover.electionTimeoutMs)
+            epoch: node.elections.epoch.rawValue,
+            knowsMaster: node.elections.leader != nil && node.roles.masterAddress != nil,
+            electionTimeoutMs: context.settings.failover.electionTimeoutMs
+        )
         for (number, link) in links {
             let isRevoked: Bool = GatewayLeases.isRevoked(link.keyID, revokedKeys ?? [])
             if isRevoked { link.channel.send(.revoked) }
@@ -147,28 +162,43 @@ import Telemetry
     }
 
     private func describeCluster(isAdmitting: Bool) -> [GatewayMessage] {
-        let members: [String: NodeAddress] = Dictionary(context.membership.memberSet.members.map { ($0.uuid, $0.address) }) { $1 }
+        let members: [String: NodeAddress] = Dictionary(
+            context.membership.memberSet.members.map { ($0.uuid, $0.address) }
+        ) { $1 }
         let defaults: GatewayMessage = .defaults(
-            version: database.version, replay: context.settings.failover.replay.rawValue, variables: node.clientAccess.defaultVariables)
+            version: database.version,
+            replay: context.settings.failover.replay.rawValue,
+            variables: node.clientAccess.defaultVariables
+        )
         let undone: WriterID? = context.directory.state.undonePromotion
         let split: Split? = context.membership.list.split
         var standing: GatewayMessage.Standing = GatewayMessage.Standing(
             uuid: context.directory.state.uuid,
-            promotion: split.flatMap { $0.id == undone ? nil : GatewayMessage.Promotion(id: $0.id.serverID, atUnixMs: $0.beganAtUnixMs) },
-            undonePromotionID: undone?.serverID, removed: Set(context.membership.removedMembers.map(\.uuid)))
+            promotion: split.flatMap {
+                $0.id == undone ? nil : GatewayMessage.Promotion(id: $0.id.serverID, atUnixMs: $0.beganAtUnixMs)
+            },
+            undonePromotionID: undone?.serverID,
+            removed: Set(context.membership.removedMembers.map(\.uuid))
+        )
         standing.mayGiveWay = split?.isFinal == false && !context.membership.list.excludedMembers.isEmpty
         standing.servesSinceUnixMs = node.splitResponder.servesSinceUnixMs
         standing.isImporting = node.importKeeper.phase.refusesWrites
         standing.trouble = context.probe.healthProblem.map { "\($0.memberState)" }
-        return [.members(cluster: context.settings.cluster.name, addresses: members), .standing(standing)] + (isAdmitting ? [defaults] : [])
+        return [.members(cluster: context.settings.cluster.name, addresses: members), .standing(standing)]
+            + (isAdmitting ? [defaults] : [])
     }
 
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
         var heartbeat: GatewayMessage.Heartbeat = common
         if isAdmitting { heartbeat.slot = link.sentHeartbeat?.slot ?? renewLease(of: link) }
         if heartbeat.slot != nil, link.sentHeartbeat?.slot == nil { node.clients.sharedState.gatewayArrived() }
-        let intervalMs: Int = min(MasterLocator.reportIntervalMs, isAdmitting ? common.electionTimeoutMs / Self.heartbeatsPerElectionTimeout : .max)
-        if link.sentDescriptionCount != description.count { for message in description.messages { link.channel.send(message) } }
+        let intervalMs: Int = min(
+            MasterLocator.reportIntervalMs,
+            isAdmitting ? common.electionTimeoutMs / Self.heartbeatsPerElectionTimeout : .max
+        )
+        if link.sentDescriptionCount != description.count {
+            for message in description.messages { link.channel.send(message) }
+        }
         link.sentDescriptionCount = description.count
         guard heartbeat != link.sentHeartbeat || nowMs - link.sentAtMs >= intervalMs else { return }
         (link.sentHeartbeat, link.sentAtMs) = (heartbeat, nowMs)
@@ -178,14 +208,23 @@ import Telemetry
     // MARK: Admission
 
     private func renewLease(of link: Link) -> UInt32? {
-        guard let report = link.report, let revokedKeys, !GatewayLeases.isRevoked(link.keyID, revokedKeys) else { return nil }
+        guard let report = link.report, let revokedKeys, !GatewayLeases.isRevoked(link.keyID, revokedKeys) else {
+            return nil
+        }
         let links: [Int: Link] = links
         let slot: UInt32? = leases.renew(
-            report.instance, keyID: link.keyID, wanted: report.slot, claimed: Set(links.values.compactMap { $0.report?.slot }),
-            start: .random(in: 0 ... .max), nowMs: link.heardAtMs)
+            report.instance,
+            keyID: link.keyID,
+            wanted: report.slot,
+            claimed: Set(links.values.compactMap { $0.report?.slot }),
+            start: .random(in: 0 ... .max),
+            nowMs: link.heardAtMs
+        )
         guard let slot else { return nil }
         node.clients.sharedState.setAdmission(
-            AdmittedGateway(instance: report.instance, name: report.name, slot: slot, keyID: link.keyID), of: report.instance)
+            AdmittedGateway(instance: report.instance, name: report.name, slot: slot, keyID: link.keyID),
+            of: report.instance
+        )
         return slot
     }
 
@@ -197,10 +236,14 @@ import Telemetry
 
     private func readRevokedKeysIfDue() {
         let count: Int = node.roles.roleChangeCount
-        guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count, !isReadingRevoked else { return }
+        guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count,
+            !isReadingRevoked
+        else { return }
         isReadingRevoked = true
         database.globals.readRevokedKeys { [self] ids in
-            guard let ids else { return _ = context.loop.after(milliseconds: Self.retryMs) { [self] in isReadingRevoked = false } }
+            guard let ids else {
+                return _ = context.loop.after(milliseconds: Self.retryMs) { [self] in isReadingRevoked = false }
+            }
             isReadingRevoked = false
             revoked = (ids, count)
             endSessions(of: leases.revoke(ids))
@@ -209,9 +252,15 @@ import Telemetry
 
     /// `done` receives nil once a quorum has stored the revocation.
     func revokeKey(_ id: String, done: @escaping @LoopActor (ReplyError?) -> Void) throws(ReplyError) {
-        guard JoinToken.gatewayKeyIDLengths.contains(id.count) else { throw ReplyError(.badRequest, "\(id) is not the ID of a key or of a token") }
-        guard node.roles.isMaster else { throw ReplyError(.notMaster, "only the master revokes keys; it is at \(node.roles.masterDescription)") }
-        guard database.settingsDuty == .master else { throw ReplyError(.notReady, "the master can't write now; see .status") }
+        guard JoinToken.gatewayKeyIDLengths.contains(id.count) else {
+            throw ReplyError(.badRequest, "\(id) is not the ID of a key or of a token")
+        }
+        guard node.roles.isMaster else {
+            throw ReplyError(.notMaster, "only the master revokes keys; it is at \(node.roles.masterDescription)")
+        }
+        guard database.settingsDuty == .master else {
+            throw ReplyError(.notReady, "the master can't write now; see .status")
+        }
         database.globals.revokeKey(id) { [self] error in
             revoked?.ids.insert(id)
             endSessions(of: leases.revoke([id]))
@@ -229,6 +278,8 @@ import Telemetry
         let request: Int = lastNumber
         pendingKills[request] = (number, done)
         link.channel.send(.kill(request: request, kill: kill))
-        context.loop.after(milliseconds: Self.killTimeoutMs) { [self] in pendingKills.removeValue(forKey: request)?.done(.unanswered) }
+        context.loop.after(milliseconds: Self.killTimeoutMs) { [self] in
+            pendingKills.removeValue(forKey: request)?.done(.unanswered)
+        }
     }
 }

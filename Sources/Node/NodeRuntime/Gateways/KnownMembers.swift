@@ -4,7 +4,8 @@ import EventLoop
 import NodeLogging
 import SystemIO
 
-/// The addresses that a gateway connects to: the configured ones, and those of the members that it remembers in its data directory.
+/// The addresses that a gateway connects to: the configured ones, and those of the members that it remembers in its
+/// data directory.
 @LoopActor struct KnownMembers {
     private let file: BackgroundFile
     private let seeds: [NodeAddress]
@@ -16,7 +17,11 @@ import SystemIO
     init(_ loop: EventLoop, directory: String, seeds: [NodeAddress], log: NodeLog) {
         let path: String = directory + "/gateway.members"
         file = BackgroundFile(
-            loop, path: path, log: log, failureMessage: "the members can't be stored, so the next start may need a configured address")
+            loop,
+            path: path,
+            log: log,
+            failureMessage: "the members can't be stored, so the next start may need a configured address"
+        )
         self.seeds = seeds
         // The file may describe another cluster if the configuration has changed.
         guard case .checked(let text)? = try? TextFile.readChecksummed(path), text.hasPrefix(header) else { return }
@@ -38,7 +43,8 @@ import SystemIO
     /// - Parameter isFromMaster: whether members that the list lacks are forgotten.
     mutating func record(_ list: [String: NodeAddress], isFromMaster: Bool) {
         let isSameCluster: Bool = list.keys.contains { members[$0] != nil }
-        let new: [String: NodeAddress] = isFromMaster || !isSameCluster && !isConfirmed ? list : members.merging(list) { known, _ in known }
+        let new: [String: NodeAddress] =
+            isFromMaster || !isSameCluster && !isConfirmed ? list : members.merging(list) { known, _ in known }
         isConfirmed = true
         guard new != members else { return }
         members = new

@@ -12,15 +12,28 @@ import SystemIO
     init(_ loop: EventLoop, directory: String, log: NodeLog) {
         let path: String = directory + "/gateway.master"
         file = BackgroundFile(
-            loop, path: path, log: log, failureMessage: "the latest master can't be stored, so the next start may follow an earlier one")
-        do throws(TextFile.Problem) { if case .checked(let text)? = try TextFile.readChecksummed(path) { history = MasterHistory(text: text) } } catch
-        {
-            log.warning("the latest master is forgotten, because its file can't be read", ["file": path, "error": "\(error)"])
+            loop,
+            path: path,
+            log: log,
+            failureMessage: "the latest master can't be stored, so the next start may follow an earlier one"
+        )
+        do throws(TextFile.Problem) {
+            if case .checked(let text)? = try TextFile.readChecksummed(path) { history = MasterHistory(text: text) }
+        } catch {
+            log.warning(
+                "the latest master is forgotten, because its file can't be read",
+                ["file": path, "error": "\(error)"]
+            )
         }
     }
 
     var healthProblem: String? {
-        file.isStalled ? "The disk of this gateway completes no write, so its next start may follow an earlier master. Repair the storage." : nil
+        file.isStalled
+            ? """
+            The disk of this gateway completes no write, so its next start may follow an earlier master. Repair the \
+            storage.
+            """
+            : nil
     }
 
     mutating func store(_ new: MasterHistory) {

@@ -25,11 +25,15 @@ import TLS
     private var channel: GatewayChannel?
     private var timer: TimerID?
     private var backoff: Backoff = Backoff(initialMs: 20, maxMs: 500)
-    /// After a failed handshake, one connection without the key asks the node for the reason. It is never used for anything else.
+    /// After a failed handshake, one connection without the key asks the node for the reason. It is never used for
+    /// anything else.
     private var asksForReason: Bool = false
 
     init(
-        _ loop: EventLoop, _ address: NodeAddress, _ encryption: Encryption, report: @escaping @LoopActor () -> GatewayMessage.Report,
+        _ loop: EventLoop,
+        _ address: NodeAddress,
+        _ encryption: Encryption,
+        report: @escaping @LoopActor () -> GatewayMessage.Report,
         onEvent: @escaping @LoopActor (Event) -> Void
     ) {
         self.loop = loop
@@ -41,9 +45,13 @@ import TLS
 
     func start() {
         onEvent(.dialed)
-        dialer = Dialer(loop, for: self, host: address.host, port: address.port, timeoutMs: Self.connectTimeoutMs) { this, result in
+        dialer = Dialer(loop, for: self, host: address.host, port: address.port, timeoutMs: Self.connectTimeoutMs) {
+            this,
+            result in
             this.dialer = nil
-            do { try this.begin(Channel(this.loop, try result.get())) } catch { this.restart(because: "is unreachable (\(error))") }
+            do { try this.begin(Channel(this.loop, try result.get())) } catch {
+                this.restart(because: "is unreachable (\(error))")
+            }
         }
     }
 
@@ -68,7 +76,10 @@ import TLS
             onEvent(.message(message))
         case .refused(let line):
             let words: [Substring] = line.split(separator: " ", maxSplits: 3)
-            restart(because: words.dropFirst().first == "UNKNOWN-COMMAND" ? Self.oldRelease : "refuses this gateway: \(words.last ?? "")")
+            restart(
+                because: words.dropFirst().first == "UNKNOWN-COMMAND"
+                    ? Self.oldRelease : "refuses this gateway: \(words.last ?? "")"
+            )
         case .closed(.tlsFailed):
             restart(because: asksForReason ? "does not accept the gateway's key, or runs a release before 0.3.0" : nil)
         case .closed: restart(because: "has closed the connection")

@@ -26,7 +26,8 @@ import SystemIO
     @discardableResult nonisolated static func restore(from directory: String) -> [String: [String]] {
         guard case .checked(let text)? = try? TextFile.readChecksummed(path(in: directory)) else { return [:] }
         var stored: [String: [String]] = [:]
-        for words in text.split(separator: "\n").map({ $0.split(separator: " ").map(String.init) }) where words.count > 1 {
+        for words in text.split(separator: "\n").map({ $0.split(separator: " ").map(String.init) })
+        where words.count > 1 {
             stored[words[0]] = Array(words.dropFirst())
         }
         for (name, addresses) in stored { HostAddresses.shared.restore(addresses, of: name) }
@@ -42,8 +43,10 @@ import SystemIO
             refreshedAtMs[name] = nowMs
             HostAddresses.shared.refresh(name)
         }
-        let known: [String: [String]] = Dictionary(uniqueKeysWithValues: names.map { ($0, HostAddresses.shared.lastAddresses(of: $0)) })
-            .filter { !$0.value.isEmpty }
+        let known: [String: [String]] = Dictionary(
+            uniqueKeysWithValues: names.map { ($0, HostAddresses.shared.lastAddresses(of: $0)) }
+        )
+        .filter { !$0.value.isEmpty }
         logNewFailures(of: Array(known.keys))
         // The order of a name's addresses may change with each lookup.
         if known.mapValues(Set.init) != stored.mapValues(Set.init) { store(known) }
@@ -51,7 +54,9 @@ import SystemIO
 
     private mutating func logNewFailures(of names: [String]) {
         let failing: Set<String> = Set(names.filter { HostAddresses.shared.lastError(of: $0) != nil })
-        for name in failing.subtracting(failingHosts) { log.warning("a name cannot be looked up, so its last address is used", ["name": name]) }
+        for name in failing.subtracting(failingHosts) {
+            log.warning("a name cannot be looked up, so its last address is used", ["name": name])
+        }
         failingHosts = failing
     }
 

@@ -4,7 +4,8 @@ import EventLoop
 import NodeLogging
 import SystemIO
 
-/// A checksummed file that only the next start reads. It is replaced off the loop, so that a disk that hangs stops no session.
+/// A checksummed file that only the next start reads. It is replaced off the loop, so that a disk that hangs stops no
+/// session.
 @LoopActor final class BackgroundFile {
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.files")
     private static let stalledAfterMs: Int = 10_000

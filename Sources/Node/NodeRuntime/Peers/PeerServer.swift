@@ -41,15 +41,23 @@ import TextProtocol
         self.service = service
         self.channel = channel
         rpcMachine = RPCServerMachine(
-            node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.randomBytes(32),
+            node.context.linkIdentity(over: channel),
+            own: node.context.id,
+            epoch: node.elections.epoch,
+            nonce: try Digests.randomBytes(32),
             idleMsMax: Self.idleMsMax,
-            nowMs: EventLoop.nowMs())
+            nowMs: EventLoop.nowMs()
+        )
     }
 
     func begin(rest: [UInt8]) {
 
         guard node.context.meetsTLSRequirement(channel) else { return perform(rpcMachine.refuse(.tlsRequired)) }
-        service.unauthenticated.register(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax) {
+        service.unauthenticated.register(
+            self,
+            of: PeerHost(of: channel.descriptor),
+            slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax
+        ) {
             [weak self] _ in self?.channel.close()
         }
         perform(rpcMachine.initialActions)
@@ -68,7 +76,9 @@ import TextProtocol
     func received(_ bytes: UnsafeRawBufferPointer) {
         frameReader.append(bytes)
         do throws(LinkRefusal) {
-            while channel.isOpen, let frame = try frameReader.next() { perform(rpcMachine.received(frame, nowMs: EventLoop.nowMs())) }
+            while channel.isOpen, let frame = try frameReader.next() {
+                perform(rpcMachine.received(frame, nowMs: EventLoop.nowMs()))
+            }
         } catch {
             perform(rpcMachine.refuse(error))
         }
@@ -87,8 +97,12 @@ import TextProtocol
             case .executeRequest(let frame): answer(frame)
             case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
-                if refusal.reason == .idTaken, let peer = rpcMachine.clientHello { service.members.foundExistingCluster(of: peer) }
-                let peer = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
+                if refusal.reason == .idTaken, let peer = rpcMachine.clientHello {
+                    service.members.foundExistingCluster(of: peer)
+                }
+                let peer =
+                    rpcMachine.clientHello.map { "\($0.id)@\($0.address)" }
+                    ?? "unknown at \(PeerHost(of: channel.descriptor))"
                 node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.explanation])
                 channel.closeWhenSent()
             }
@@ -98,33 +112,48 @@ import TextProtocol
     private func answer(_ frame: Frame) {
         if case .message(let bytes) = frame { (request, isReleasedFormat) = (JSON.decode(bytes), false) }
         if case .ask(let fields) = frame { (request, isReleasedFormat) = (PeerRequest(releasedFields: fields), true) }
-        guard let peer = rpcMachine.clientHello, let id = NodeID(rawValue: peer.id), let request, request.isWellFormed else { return send(.failed) }
+        guard let peer = rpcMachine.clientHello, let id = NodeID(rawValue: peer.id), let request, request.isWellFormed
+        else { return send(.failed) }
         let isMember: Bool = node.context.membership.memberSet.members.contains { $0.uuid == peer.uuid }
         let name: (String) -> String = { "\($0.prefix(200)), through node \(id)" }
         switch request {
         case .identify(let instance):
             guard peer.uuid == node.context.directory.state.uuid else { return send(.failed) }
             let host: PeerHost = PeerHost(of: channel.descriptor)
-            send(node.copyGuard.answer(instance, at: peer.address == node.context.advertisedAddress ? "\(host)" : peer.address))
+            send(
+                node.copyGuard.answer(
+                    instance,
+                    at: peer.address == node.context.advertisedAddress ? "\(host)" : peer.address
+                )
+            )
         case .election(let request):
             node.elections.recordPeerAddress(peer)
             let replies: [ElectionReply] =
-                if case .claim(let claim, let list) = request { node.splitResponder.answer(claim, listText: list, from: id, uuid: peer.uuid) } else {
+                if case .claim(let claim, let list) = request {
+                    node.splitResponder.answer(claim, listText: list, from: id, uuid: peer.uuid)
+                } else {
                     node.elections.handleRequest(request, from: id, uuid: peer.uuid)
                 }
             send(replies.isEmpty ? .failed : .election(replies))
         case .kill(let kill): service.performLocally(kill) { [weak self] in self?.send(.killed($0)) }
         case .verify(let request): answer(request)
         case _ where !isMember: send(.failed)
-        case .processes: node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.send(.rows($0)) }
-        case .activity(let request): node.monitor.activity.handle(request, of: Int(id.rawValue)) { [weak self] in self?.send($0 ?? .failed) }
-        case .monitoring(let request): node.monitor.handleRequest(request, of: "\(id)") { [weak self] in self?.send($0 ?? .failed) }
+        case .processes:
+            node.clients.listProcesses(includingDatabaseThreads: false) { [weak self] in self?.send(.rows($0)) }
+        case .activity(let request):
+            node.monitor.activity.handle(request, of: Int(id.rawValue)) { [weak self] in self?.send($0 ?? .failed) }
+        case .monitoring(let request):
+            node.monitor.handleRequest(request, of: "\(id)") { [weak self] in self?.send($0 ?? .failed) }
         case .command(let line, let sender):
-            service.admin.relay.serve(AdminCommand(relayableLine: line), of: name(sender)) { [weak self] in self?.send($0) }
-        case .admin(let request, let sender): service.admin.relay.serve(.control(request), of: name(sender)) { [weak self] in self?.send($0) }
+            service.admin.relay.serve(AdminCommand(relayableLine: line), of: name(sender)) { [weak self] in
+                self?.send($0)
+            }
+        case .admin(let request, let sender):
+            service.admin.relay.serve(.control(request), of: name(sender)) { [weak self] in self?.send($0) }
         case .readConfiguration(let epoch): send(service.admin.follower.read(by: id, in: epoch))
         case .storeConfiguration(let document): send(service.admin.follower.store(document, from: id))
-        case .fetchConfiguration(let copy, let labels): send(service.admin.leader.fetch(by: id, copy: copy, labels: labels))
+        case .fetchConfiguration(let copy, let labels):
+            send(service.admin.leader.fetch(by: id, copy: copy, labels: labels))
         }
     }
 
@@ -132,7 +161,9 @@ import TextProtocol
         Task {
             do throws(VerifyError) {
                 let reply: PeerReply = .verify(try await perform(request))
-                guard JSON.encode(reply).count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
+                guard JSON.encode(reply).count < Frame.bytesMax else {
+                    throw .failed("its keys or definition are too long to send")
+                }
                 send(reply)
             } catch {
                 send(.verifyFailed(error))
@@ -141,9 +172,14 @@ import TextProtocol
     }
 
     private func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
-        // The master's own comparison of definitions takes no part in a verification, so it neither waits for one nor ends one.
-        if case .definitions(let request) = request, worker == nil { return VerifyReply(try await node.verifier.answer(request)) }
-        guard channel.isOpen, let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground) else { throw .busy }
+        // The master's own comparison of definitions takes no part in a verification, so it neither waits for one nor
+        // ends one.
+        if case .definitions(let request) = request, worker == nil {
+            return VerifyReply(try await node.verifier.answer(request))
+        }
+        guard channel.isOpen,
+            let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground)
+        else { throw .busy }
         self.worker = worker
         return try await worker.perform(request)
     }
@@ -152,7 +188,8 @@ import TextProtocol
         channel.highWaterBytes = node.context.settings.replication.sendBufferBytes
         let joiner = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "-"
         let joinerID: NodeID? = rpcMachine.clientHello.flatMap { NodeID(rawValue: $0.id) }
-        let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner, joinerID: joinerID) { [weak self] result in
+        let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner, joinerID: joinerID) {
+            [weak self] result in
             guard let self else { return }
             switch result {
             case .success(let done): self.perform(self.rpcMachine.finishSnapshot(done, nowMs: EventLoop.nowMs()))

@@ -28,7 +28,10 @@ import TextFrontEnd
         self.members = members
         self.admin = admin
         self.gateways = gateways
-        unauthenticated = PreAuthConnectionLimiter(node.context.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
+        unauthenticated = PreAuthConnectionLimiter(
+            node.context.loop,
+            milliseconds: PreAuthConnectionLimiter.authTimeoutMs
+        )
     }
 
     private var context: NodeContext { node.context }
@@ -45,7 +48,9 @@ import TextFrontEnd
     func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) {
         guard let channel = makeChannel(connection) else { return }
         guard !context.directory.state.isCopy else { return channel.close() }
-        guard version == PeerRequest.version, !context.isStopping, servers.values.count(where: \.isAuthenticated) < Self.connectionsMax else {
+        guard version == PeerRequest.version, !context.isStopping,
+            servers.values.count(where: \.isAuthenticated) < Self.connectionsMax
+        else {
             context.log.warning("a peer connection was refused", ["version": "\(version)"])
             return channel.close()
         }
@@ -77,20 +82,26 @@ import TextFrontEnd
     }
 
     func performLocally(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
-        if kill.targetGatewaySlot == nil { node.clients.perform(kill, done: done) } else { gateways.perform(kill, done: done) }
+        if kill.targetGatewaySlot == nil {
+            node.clients.perform(kill, done: done)
+        } else {
+            gateways.perform(kill, done: done)
+        }
     }
 
     func closeAll() { for server in servers.values { server.close() } }
 
     /// Kills a session on the node that its client is connected to. The master reaches the sessions of gateways.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
-        guard let target = kill.targetGatewaySlot == nil ? NodeID(rawValue: kill.targetNodeID) : node.elections.leader, target != context.id,
-            let member = context.membership.memberSet.member(target)
+        guard let target = kill.targetGatewaySlot == nil ? NodeID(rawValue: kill.targetNodeID) : node.elections.leader,
+            target != context.id, let member = context.membership.memberSet.member(target)
         else {
             return performLocally(kill, done: done)
         }
-        PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs)
-        {
+        PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(
+            .kill(kill),
+            milliseconds: Self.killTimeoutMs
+        ) {
             if case .killed(let outcome)? = $0 { done(outcome) } else { done(.unanswered) }
         }
     }

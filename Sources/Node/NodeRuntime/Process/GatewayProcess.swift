@@ -30,7 +30,11 @@ import TextFrontEnd
     private let signals: Signals = Signals()
     private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
 
-    static func begin(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) {
+    static func begin(
+        _ settings: NodeSettings,
+        _ log: NodeLog,
+        _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
+    ) {
         do {
             current = try GatewayProcess(settings, log, reload)
             try current?.run()
@@ -40,23 +44,41 @@ import TextFrontEnd
         }
     }
 
-    private init(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) throws {
+    private init(
+        _ settings: NodeSettings,
+        _ log: NodeLog,
+        _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
+    ) throws {
         loop = try LoopActor.makeLoop()
         self.log = log
         readSettings = reload
-        let port: UInt16 = if case .addresses(let addresses) = settings.mysql.listenMode { addresses.first?.port ?? 0 } else { 0 }
+        let port: UInt16 =
+            if case .addresses(let addresses) = settings.mysql.listenMode { addresses.first?.port ?? 0 } else { 0 }
         directory = settings.dataDirectory ?? "./ddbnode-data/gateway-\(port)"
         do throws(SystemError) { try FileIO.createDirectories(directory, mode: 0o700) } catch {
             throw StartProblem(
-                explanation: "the data directory \(directory) can't be created: \(error.reason); choose another with --data", code: ExitCode.failed)
+                explanation:
+                    "the data directory \(directory) can't be created: \(error.reason); choose another with --data",
+                code: ExitCode.failed
+            )
         }
         guard !FileIO.exists(directory + "/" + StartFiles.state) else {
-            throw StartProblem(explanation: "\(directory) is the data directory of a node; choose another with --data", code: ExitCode.usage)
+            throw StartProblem(
+                explanation: "\(directory) is the data directory of a node; choose another with --data",
+                code: ExitCode.usage
+            )
         }
         do throws(NodeDirectory.Problem) { lockDescriptor = try NodeDirectory.acquireLock(directory) } catch {
             throw StartProblem(explanation: "\(error)", code: ExitCode.usage)
         }
-        gateway = Gateway(loop, try ClientThreads(settings), settings, directory: directory, instance: try Digests.randomHex(16), log: log)
+        gateway = Gateway(
+            loop,
+            try ClientThreads(settings),
+            settings,
+            directory: directory,
+            instance: try Digests.randomHex(16),
+            log: log
+        )
         mysql = ProtocolListeners(.mysql, loop, log, gateway.clients)
         http = ProtocolListeners(.http, loop, log, gateway.clients)
     }
@@ -64,14 +86,19 @@ import TextFrontEnd
     private func run() throws {
         let settings: NodeSettings = gateway.settings
         try loadCredentials(settings, isStart: true)
-        if let folder = settings.mysql.socketPath.map(TextFile.parentDirectory), mkdir(folder, 0o755) == 0 { chmod(folder, 0o755) }
+        if let folder = settings.mysql.socketPath.map(TextFile.parentDirectory), mkdir(folder, 0o755) == 0 {
+            chmod(folder, 0o755)
+        }
         http.serveHTTP = { [meters = gateway.clients.meters.map(\.meter)] (service, bound) throws(SystemError) in
             try GatewayRoutes(service, meters: meters).listen(bound)
         }
         http.onHTTPFailure = { _ in flushLogsAndExit(ExitCode.failed) }
         let problem: String? =
             mysql.open(settings.mysql.listenMode, socket: settings.mysql.socketPath, besides: 0)
-            ?? http.open(settings.http.listenMode, besides: mysql.addresses.first?.port ?? GatewaySettings.defaultAddress.port)
+            ?? http.open(
+                settings.http.listenMode,
+                besides: mysql.addresses.first?.port ?? GatewaySettings.defaultAddress.port
+            )
         if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
         gateway.endpoints = mysql.endpoints
         gateway.clients.publishNow()
@@ -84,7 +111,8 @@ import TextFrontEnd
 
     private func listenForOperators() {
         do throws(SystemError) {
-            operatorListener = try Listener(loop, folder: directory, name: NodeEndpoint.socketName) { [gateway] descriptor in
+            operatorListener = try Listener(loop, folder: directory, name: NodeEndpoint.socketName) {
+                [gateway] descriptor in
                 gateway.clients.postToOperatorLoop { TextAcceptor($0).acceptOperator(descriptor) }
             } exhausted: { [gateway] _ in
                 gateway.clients.reportShortage(of: .descriptors)
@@ -96,13 +124,25 @@ import TextFrontEnd
 
     /// If this throws, the previous keys and certificate stay in use.
     private func loadCredentials(_ settings: NodeSettings, isStart: Bool) throws(StartProblem) {
-        let texts: [Substring] = String(decoding: settings.gateway.key?.bytes ?? [], as: UTF8.self).split(whereSeparator: \.isWhitespace)
+        let texts: [Substring] = String(decoding: settings.gateway.key?.bytes ?? [], as: UTF8.self).split(
+            whereSeparator: \.isWhitespace
+        )
         let keys: [GatewayKey] = texts.compactMap { GatewayKey(text: $0) }
         guard keys.count == texts.count, !keys.isEmpty || gateway.keys.isEmpty else {
             throw StartProblem(
-                explanation: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one", code: ExitCode.usage)
+                explanation: "gateway.key is missing, or is not a gateway's key; ddbnode join --gateway fetches one",
+                code: ExitCode.usage
+            )
         }
-        do { try ClientCertificates.install(settings.tls, in: directory, address: "", into: gateway.encryption, isStart: isStart) } catch {
+        do {
+            try ClientCertificates.install(
+                settings.tls,
+                in: directory,
+                address: "",
+                into: gateway.encryption,
+                isStart: isStart
+            )
+        } catch {
             throw StartProblem(explanation: "\(error)", code: ExitCode.usage)
         }
         if gateway.keys.isEmpty || settings.gateway != gateway.settings.gateway { gateway.keys = keys }
@@ -118,13 +158,20 @@ import TextFrontEnd
         do {
             let new: NodeSettings = try readSettings().get()
             try loadCredentials(new, isStart: false)
-            let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(from: gateway.settings, to: new)
+            let difference: (changed: [String], fixed: [String]) = NodeSettings.changedKeys(
+                from: gateway.settings,
+                to: new
+            )
             gateway.settings.reload(from: new)
             gateway.clients.reloadSettings()
             NodeLog.setLevel(new.log.level.loggerLevel)
             log.notice(
                 "configuration reloaded",
-                ["changed": difference.changed.joined(separator: ","), "need_restart": difference.fixed.joined(separator: ",")])
+                [
+                    "changed": difference.changed.joined(separator: ","),
+                    "need_restart": difference.fixed.joined(separator: ","),
+                ]
+            )
         } catch {
             log.error("the configuration was not reloaded", ["problems": "\(error)"])
         }

@@ -19,7 +19,9 @@ import SystemIO
         case masterPort = "master port"
         case http = "HTTP"
 
-        fileprivate var listenSettingKey: String { self == .masterPort ? "mysql.masterListen" : rawValue.lowercased() + ".listen" }
+        fileprivate var listenSettingKey: String {
+            self == .masterPort ? "mysql.masterListen" : rawValue.lowercased() + ".listen"
+        }
         fileprivate var portOffset: UInt16 { self == .mysql ? MySQLSettings.portOffset : HTTPSettings.portOffset }
     }
 
@@ -61,9 +63,16 @@ import SystemIO
                 do throws(SystemError) { addresses.append(try listen(address)) } catch {
                     let advice =
                         error.code == EADDRINUSE
-                        ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)"
-                        : "; set \(clientProtocol.listenSettingKey) to an address of this machine, or to \":\(address.port)\", which follows listen"
-                    return "cannot listen on \(address) for \(clientProtocol.rawValue) clients: \(error.reason)\(advice)"
+                        ? """
+                        ; another program listens there: stop it, or choose another with \
+                        \(clientProtocol.listenSettingKey)
+                        """
+                        : """
+                        ; set \(clientProtocol.listenSettingKey) to an address of this machine, or to \
+                        \":\(address.port)\", which follows listen
+                        """
+                    return
+                        "cannot listen on \(address) for \(clientProtocol.rawValue) clients: \(error.reason)\(advice)"
                 }
             }
         }
@@ -71,7 +80,9 @@ import SystemIO
             return "cannot listen on mysql.socket \(socket ?? ""): \(error.reason)"
         }
         let words = addresses.map(\.description) + (socket.map { [$0] } ?? [])
-        if !words.isEmpty { log.notice("listening for \(clientProtocol.rawValue) clients", ["address": words.joined(separator: ", ")]) }
+        if !words.isEmpty {
+            log.notice("listening for \(clientProtocol.rawValue) clients", ["address": words.joined(separator: ", ")])
+        }
         return nil
     }
 
@@ -81,13 +92,19 @@ import SystemIO
         let advice = "set \(clientProtocol.listenSettingKey) to another address, or to \"off\""
         guard !isTooLarge else {
             log.warning(
-                "there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this node's; \(advice)")
+                """
+                there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this \
+                node's; \(advice)
+                """
+            )
             return nil
         }
         let address = NodeAddress(host: "127.0.0.1", port: own)
         do throws(SystemError) { return try listen(address) } catch {
             log.warning(
-                "\(clientProtocol.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
+                "\(clientProtocol.rawValue) clients are not served; \(advice)",
+                ["address": "\(address)", "error": error.reason]
+            )
             return nil
         }
     }
@@ -96,12 +113,19 @@ import SystemIO
         let bound = try Listener.BoundSocket(host: address.host, port: address.port)
         switch clientProtocol {
         case .mysql, .masterPort:
-            listeners.append(try Listener(loop, bound, accepted: acceptNetworkClient, exhausted: reportDescriptorShortage))
+            listeners.append(
+                try Listener(loop, bound, accepted: acceptNetworkClient, exhausted: reportDescriptorShortage)
+            )
         case .http:
             clients.postToHTTPLoop { [serveHTTP, onHTTPFailure] in
                 do throws(SystemError) { try serveHTTP?($0, bound) } catch {
-                    $0.environment.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
-                    LoopActor.post { onHTTPFailure("HTTP clients are not served at \(address) (\(error.reason)): restart the node.") }
+                    $0.environment.log.error(
+                        "HTTP clients are not served; restart the node",
+                        ["address": "\(address)", "error": error.reason]
+                    )
+                    LoopActor.post {
+                        onHTTPFailure("HTTP clients are not served at \(address) (\(error.reason)): restart the node.")
+                    }
                 }
             }
         }
@@ -110,7 +134,8 @@ import SystemIO
 
     /// Listens on a Unix socket. It replaces a stale socket at `path`, but no other file.
     private func listen(socket path: String) throws(SystemError) {
-        let (folder, name) = path.lastIndex(of: "/").map { (String(path[..<$0]), String(path[path.index(after: $0)...])) } ?? (".", path)
+        let (folder, name) =
+            path.lastIndex(of: "/").map { (String(path[..<$0]), String(path[path.index(after: $0)...])) } ?? (".", path)
         let place = folder.isEmpty ? "/" : folder
         var status = stat()
         if lstat(path, &status) == 0 {
@@ -121,7 +146,13 @@ import SystemIO
                 throw SystemError("bind", EADDRINUSE)
             }
         }
-        let listener = try Listener(loop, folder: place, name: name, accepted: acceptMySQLClient, exhausted: reportDescriptorShortage)
+        let listener = try Listener(
+            loop,
+            folder: place,
+            name: name,
+            accepted: acceptMySQLClient,
+            exhausted: reportDescriptorShortage
+        )
         listeners.append(listener)
         guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
         guard let resolved = realpath(path, nil) else { throw SystemError("realpath") }

@@ -4,8 +4,8 @@ import NodeLogging
 import Synchronization
 import SystemIO
 
-/// Restarts the program. A service manager does that if its unit says so, because only then does a changed sandbox apply. Otherwise the
-/// program calls `exec`, so that the process ID stays the same and a supervisor sees no exit.
+/// Restarts the program. A service manager does that if its unit says so, because only then does a changed sandbox
+/// apply. Otherwise the program calls `exec`, so that the process ID stays the same and a supervisor sees no exit.
 enum Restart {
     /// The exit code after which the unit starts the service again.
     static let serviceExitCode: Int32? = ProcessEnvironment.all["DDBNODE_RESTART_EXIT_CODE"].flatMap { Int32($0) }
@@ -13,12 +13,13 @@ enum Restart {
 
     private static let state = Mutex<(program: String, arguments: [String]?)>(("", nil))
 
-    /// Records the executable's path and installs the exit handler. Call this first at startup: the executable may be replaced later, and
-    /// the handler must run after all other exit handlers.
+    /// Records the executable's path and installs the exit handler. Call this first at startup: the executable may be
+    /// replaced later, and the handler must run after all other exit handlers.
     static func prepare() {
         guard let path = realpath("/proc/self/exe", nil) else { return }
         defer { free(path) }
-        // Prefer the path from the command line: a symbolic link in that path may point to a newer release by the time of the restart.
+        // Prefer the path from the command line: a symbolic link in that path may point to a newer release by the time
+        // of the restart.
         let program = CommandLine.arguments.first.flatMap { $0.contains("/") ? $0 : nil } ?? String(cString: path)
         state.withLock { $0.program = program }
         atexit { Restart.execIfScheduled() }
@@ -30,12 +31,15 @@ enum Restart {
     }
 
     /// Makes the process restart when it exits, with these arguments appended to its own.
-    static func scheduleAtExit(adding arguments: [String]) { state.withLock { $0.arguments = CommandLine.arguments + arguments } }
+    static func scheduleAtExit(adding arguments: [String]) {
+        state.withLock { $0.arguments = CommandLine.arguments + arguments }
+    }
 
     private static func execIfScheduled() {
         guard case (let program, let arguments?) = state.withLock({ $0 }) else { return }
         // Mark all descriptors close-on-exec, because libraries open some without FD_CLOEXEC.
-        for descriptor in ((try? FileIO.entryNames(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) }) where descriptor > STDERR_FILENO {
+        for descriptor in ((try? FileIO.entryNames(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) })
+        where descriptor > STDERR_FILENO {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         }
         // Reset the signal handling, because `exec` preserves ignored and blocked signals.

@@ -20,12 +20,14 @@ import TextFrontEnd
 
 /// Runs a node until it is stopped, then exits the process.
 ///
-/// `source` rereads the settings. `interrupted` is called on Ctrl-C, and returns true if it has
-/// handled the signal. `ready` is called once, on the loop, when clients can be served. `firstStart` prepares a new cluster: it runs on
-/// a thread of its own once this node serves as master, and returns an error message or nil.
+/// `source` rereads the settings. `interrupted` is called on Ctrl-C, and returns true if it has handled the signal.
+/// `ready` is called once, on the loop, when clients can be served. `firstStart` prepares a new cluster: it runs on a
+/// thread of its own once this node serves as master, and returns an error message or nil.
 package func runNode(
-    _ own: LoadedSettings, source: SettingsSource,
-    firstStart: (@Sendable () -> String?)? = nil, interrupted: @escaping @Sendable () -> Bool = { false },
+    _ own: LoadedSettings,
+    source: SettingsSource,
+    firstStart: (@Sendable () -> String?)? = nil,
+    interrupted: @escaping @Sendable () -> Bool = { false },
     ready: @escaping @Sendable (NodeEndpoint) -> Void
 ) -> Never {
     Restart.prepare()
@@ -81,8 +83,11 @@ package func runNode(
     private var unadmittedTicks: Int = 0
 
     static func begin(
-        _ loaded: LoadedSettings, _ log: NodeLog, _ source: SettingsSource,
-        _ firstStart: (@Sendable () -> String?)?, _ interrupted: @escaping @Sendable () -> Bool,
+        _ loaded: LoadedSettings,
+        _ log: NodeLog,
+        _ source: SettingsSource,
+        _ firstStart: (@Sendable () -> String?)?,
+        _ interrupted: @escaping @Sendable () -> Bool,
         _ ready: @escaping @Sendable (NodeEndpoint) -> Void
     ) {
         do {
@@ -94,7 +99,8 @@ package func runNode(
             process.node.reporter.hasFirstStartWork = firstStart != nil
             process.run(interrupted, ready)
         } catch {
-            let explanation = (error as? StartProblem)?.explanation ?? (error as? SharedSecret.Problem)?.explanation ?? "\(error)"
+            let explanation =
+                (error as? StartProblem)?.explanation ?? (error as? SharedSecret.Problem)?.explanation ?? "\(error)"
             LogWriter.standardError.write("ddbnode: \(explanation)\n")
             flushLogsAndExit((error as? StartProblem)?.code ?? ExitCode.failed)
         }
@@ -120,39 +126,57 @@ package func runNode(
             node = try Node(loop, threads, start, directory, address: address.description, log: log)
         } catch {
             // A retry cannot fix an invalid member list, so that is a usage error.
-            throw StartProblem(explanation: error.description, code: error.isSystemError ? ExitCode.failed : ExitCode.usage)
+            throw StartProblem(
+                explanation: error.description,
+                code: error.isSystemError ? ExitCode.failed : ExitCode.usage
+            )
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
             throw StartProblem(explanation: error.description, code: ExitCode.usage)
         }
         do throws(SystemError) {
             try AuditLog.shared.startWriting(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
-            if !node.context.isWitness { try AuditLog.slowQueryLog.startWriting(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
+            if !node.context.isWitness {
+                try AuditLog.slowQueryLog.startWriting(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax)
+            }
         } catch {
             throw StartProblem(
-                explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
+                explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)",
+                code: ExitCode.failed
+            )
         }
         door.node = node
         mysql = ProtocolListeners(.mysql, loop, log, node.clients)
         masterPort = ProtocolListeners(.masterPort, loop, log, node.clients)
         http = ProtocolListeners(.http, loop, log, node.clients)
-        for listeners in [mysql, masterPort] { listeners.admitsNetworkClients = { [node] in !node.reporter.isFirstStartPending } }
+        for listeners in [mysql, masterPort] {
+            listeners.admitsNetworkClients = { [node] in !node.reporter.isFirstStartPending }
+        }
         http.serveHTTP = { [monitor = node.monitor, feed = node.liveFeed] (service, bound) throws(SystemError) in
             try HTTPAcceptor(service, monitor, feed).listen(bound)
         }
         http.onHTTPFailure = { [node] in node.reporter.httpProblem = $0 }
         do throws(SystemError) {
-            operatorListener = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
-                node.clients.postToOperatorLoop { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
+            operatorListener = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) {
+                [node] descriptor in
+                node.clients.postToOperatorLoop { [peers = node.peers] in
+                    TextAcceptor($0, peers).acceptOperator(descriptor)
+                }
             } exhausted: { [node] _ in
                 node.clients.reportShortage(of: .descriptors)
             }
         } catch {
             log.warning(
-                "the node can't listen on the socket in its data directory; connect by its address", ["data": directory.path, "why": "\(error)"])
+                "the node can't listen on the socket in its data directory; connect by its address",
+                ["data": directory.path, "why": "\(error)"]
+            )
         }
         let problem =
-            mysql.open(node.context.isWitness ? .off : settings.mysql.listenMode, socket: settings.mysql.socketPath, besides: listener.port)
+            mysql.open(
+                node.context.isWitness ? .off : settings.mysql.listenMode,
+                socket: settings.mysql.socketPath,
+                besides: listener.port
+            )
             ?? masterPort.open(node.context.isWitness ? .off : settings.mysql.masterListenMode, besides: listener.port)
             ?? http.open(settings.http.listenMode, besides: listener.port)
         if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
@@ -161,12 +185,22 @@ package func runNode(
         node.reporter.endpoints = mysql.endpoints
         node.reporter.masterPortAddress = masterPort.addresses.first
         log.notice(
-            "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
+            "listening",
+            [
+                "role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))",
+                "data": directory.path,
+            ]
+        )
     }
 
-    /// Binds the port and opens the data directory. A slave or witness without a configured port takes the first port for which both are
-    /// free.
-    private static func claimPortAndDirectory(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: NodeReference) throws(StartProblem)
+    /// Binds the port and opens the data directory. A slave or witness without a configured port takes the first port
+    /// for which both are free.
+    private static func claimPortAndDirectory(
+        _ loop: EventLoop,
+        _ settings: NodeSettings,
+        _ log: NodeLog,
+        _ door: NodeReference
+    ) throws(StartProblem)
         -> (
             Listener, NodeDirectory, String
         )
@@ -176,29 +210,47 @@ package func runNode(
             do {
                 return (listener, try openDataDirectory(settings, port: listener.port), listen.host)
             } catch {
-                throw StartProblem(explanation: error.description, code: error.isUsageError ? ExitCode.usage : ExitCode.failed)
+                throw StartProblem(
+                    explanation: error.description,
+                    code: error.isUsageError ? ExitCode.usage : ExitCode.failed
+                )
             }
         }
         for port in slavePorts {
-            guard let listener = try? self.listen(loop, NodeAddress(host: "127.0.0.1", port: port), log, door) else { continue }
+            guard let listener = try? self.listen(loop, NodeAddress(host: "127.0.0.1", port: port), log, door) else {
+                continue
+            }
             do {
                 return (listener, try openDataDirectory(settings, port: port), "127.0.0.1")
             } catch {
                 listener.close()
-                // This port's default data directory belongs to another node. Try the next port, which has a different directory.
+                // This port's default data directory belongs to another node. Try the next port, which has a different
+                // directory.
                 if settings.dataDirectory == nil, error.isUsageError { continue }
-                throw StartProblem(explanation: error.description, code: error.isUsageError ? ExitCode.usage : ExitCode.failed)
+                throw StartProblem(
+                    explanation: error.description,
+                    code: error.isUsageError ? ExitCode.usage : ExitCode.failed
+                )
             }
         }
         throw StartProblem(
-            explanation: "no port of 127.0.0.1 from \(slavePorts.lowerBound) to \(slavePorts.upperBound) is free; give one with --listen",
-            code: ExitCode.failed)
+            explanation:
+                """
+                no port of 127.0.0.1 from \(slavePorts.lowerBound) to \(slavePorts.upperBound) is free; give one with \
+                --listen
+                """,
+            code: ExitCode.failed
+        )
     }
 
-    private static func listen(_ loop: EventLoop, _ address: NodeAddress, _ log: NodeLog, _ door: NodeReference) throws(StartProblem) -> Listener {
+    private static func listen(_ loop: EventLoop, _ address: NodeAddress, _ log: NodeLog, _ door: NodeReference)
+        throws(StartProblem) -> Listener
+    {
         do throws(SystemError) {
             return try Listener(loop, host: address.host, port: address.port) { descriptor in
-                guard let node = door.node, node.clients.sharedState.slots.beginHandoff(descriptor) else { return _ = close(descriptor) }
+                guard let node = door.node, node.clients.sharedState.slots.beginHandoff(descriptor) else {
+                    return _ = close(descriptor)
+                }
                 node.clients.postToNextClientLoop { [peers = node.peers] in
                     $0.environment.sharedState.slots.endHandoff()
                     TextAcceptor($0, peers).accepted(descriptor)
@@ -211,19 +263,31 @@ package func runNode(
                 }
             }
         } catch {
-            let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with --listen" : ""
-            throw StartProblem(explanation: "cannot listen on \(address): \(error.reason)\(advice)", code: ExitCode.failed)
+            let advice =
+                error.code == EADDRINUSE
+                ? "; another program listens there: stop it, or choose another with --listen" : ""
+            throw StartProblem(
+                explanation: "cannot listen on \(address): \(error.reason)\(advice)",
+                code: ExitCode.failed
+            )
         }
     }
 
-    private static func openDataDirectory(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem) -> NodeDirectory {
+    private static func openDataDirectory(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem)
+        -> NodeDirectory
+    {
         try NodeDirectory.open(
-            settings.dataDirectory ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
+            settings.dataDirectory ?? "./ddbnode-data/node-\(port)",
+            role: settings.role,
+            id: settings.id,
+            cluster: settings.cluster.name
+        )
     }
 
     // MARK: Running
 
-    private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void) {
+    private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void)
+    {
         signals.addHandler(SIGTERM) { [unowned self] in stop("SIGTERM") }
         signals.addHandler(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
         signals.addHandler(SIGHUP) { [unowned self] in _ = try? reload(by: "SIGHUP") }
@@ -235,9 +299,13 @@ package func runNode(
     /// The timer runs on the main loop, so systemd's watchdog ends a node if that loop or another one hangs.
     private func tick() {
         guard !node.context.isStopping || isRestarting else { return }
-        node.clients.sharedState.watchdog.reportAlive(status: "\(node.roles.reportedRole.rawValue): \(node.reporter.health.text)")
+        node.clients.sharedState.watchdog.reportAlive(
+            status: "\(node.roles.reportedRole.rawValue): \(node.reporter.health.text)"
+        )
         // The peer through which this node meant to join may be gone. A restart asks all peers again.
-        if !node.context.settings.peers.isEmpty, node.context.directory.state.id == nil, node.context.database.isUp, !isRestarting {
+        if !node.context.settings.peers.isEmpty, node.context.directory.state.id == nil, node.context.database.isUp,
+            !isRestarting
+        {
             unadmittedTicks += 1
             if unadmittedTicks == Self.unadmittedTicksMax { stop("no master has admitted this node", thenStarts: true) }
         }
@@ -248,30 +316,47 @@ package func runNode(
         guard let work = firstStart.take() else { return }
         guard node.roles.isMaster else {
             node.reporter.hasFirstStartWork = false
-            return log.warning("the first-start scripts did not finish, and this node is no longer master; run the rest on the master")
+            return log.warning(
+                "the first-start scripts did not finish, and this node is no longer master; run the rest on the master"
+            )
         }
         let finish: @Sendable (String?) -> Void = { problem in
             LoopActor.post { [self] in
-                if let problem { if !node.context.isStopping { fail(problem) } } else { node.reporter.hasFirstStartWork = false }
+                if let problem {
+                    if !node.context.isStopping { fail(problem) }
+                } else {
+                    node.reporter.hasFirstStartWork = false
+                }
             }
         }
-        if let code = SystemThread.spawn({ finish(work()) }) { finish("the first-start scripts can't run: \(SystemError("thread", code))") }
+        if let code = SystemThread.spawn({ finish(work()) }) {
+            finish("the first-start scripts can't run: \(SystemError("thread", code))")
+        }
     }
 
     func becameReady() {
         node.configuration.startSucceeded()
         log.logAndAudit(
             "ready",
-            ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.advertisedAddress])
+            [
+                "role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue,
+                "address": node.context.advertisedAddress,
+            ]
+        )
         runFirstStart()
         // The console in the node's own terminal connects as an operator.
         if operatorListener != nil { return onReady?(.dataDirectory(node.context.directory.path)) ?? () }
-        if let address = NodeAddress(node.context.advertisedAddress) { onReady?(.address(NodeAddress(host: address.host, port: listener.port))) }
+        if let address = NodeAddress(node.context.advertisedAddress) {
+            onReady?(.address(NodeAddress(host: address.host, port: listener.port)))
+        }
     }
 
     func retryStart(after reason: String) -> Bool {
         guard !node.context.isStopping, node.configuration.startFailed(reason) else { return false }
-        log.error("the node does not start with the cluster's new values, and restarts with the former ones", ["why": reason])
+        log.error(
+            "the node does not start with the cluster's new values, and restarts with the former ones",
+            ["why": reason]
+        )
         stop("a failed start", thenStarts: true)
         return true
     }
@@ -291,10 +376,13 @@ package func runNode(
         if let obstacle = Restart.reasonCannotRestart ?? node.configuration.obstacleToRestart {
             throw ReplyError(.badRequest, "the node was not restarted, because it would not work again: \(obstacle)")
         }
-        loop.after(milliseconds: Self.restartDelayMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
+        loop.after(milliseconds: Self.restartDelayMs) { [self] in
+            if !node.context.isStopping { stop("restart", thenStarts: true) }
+        }
     }
 
-    /// The arguments that keep an automatically chosen port across a restart, because the data directory may be named after it.
+    /// The arguments that keep an automatically chosen port across a restart, because the data directory may be named
+    /// after it.
     private var samePortArguments: [String] {
         let listen = node.context.settings.listenAddress ?? NodeAddress(host: "127.0.0.1", port: 0)
         return listen.port == 0 ? ["--listen", "\(NodeAddress(host: listen.host, port: listener.port))"] : []
@@ -305,7 +393,8 @@ package func runNode(
         if isRestarting { return isRestarting = false }
         isRestarting = thenStarts
         if node.context.isStopping {
-            // A second stop request exits immediately. The database dies with this process and recovers at its next start.
+            // A second stop request exits immediately. The database dies with this process and recovers at its next
+            // start.
             log.warning("stopped at once", ["signal": why])
             flushLogsAndExit(ExitCode.failed)
         }

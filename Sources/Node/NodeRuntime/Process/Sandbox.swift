@@ -8,9 +8,14 @@ enum Sandbox {
         // With these IDs, the call changes nothing and needs no permission.
         guard chown(directory, .max, .max) != 0, errno == EPERM else { return nil }
         return "The node may not call chown, so CREATE OR REPLACE VIEW and mariadb-upgrade fail: "
-            + "remove any copy of an earlier unit from /etc/systemd/system, and run systemctl daemon-reload and systemctl restart ddbnode."
+            + """
+            remove any copy of an earlier unit from /etc/systemd/system, and run systemctl daemon-reload and systemctl \
+            restart ddbnode.
+            """
     }
 
     /// Whether setuid programs run without their privileges.
-    static var forbidsNewPrivileges: Bool { (try? TextFile.read("/proc/self/status"))?.contains("NoNewPrivs:\t1") == true }
+    static var forbidsNewPrivileges: Bool {
+        (try? TextFile.read("/proc/self/status"))?.contains("NoNewPrivs:\t1") == true
+    }
 }

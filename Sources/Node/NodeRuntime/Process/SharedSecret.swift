@@ -4,7 +4,8 @@ import NodeConfig
 import NodeLogging
 import SystemIO
 
-/// The cluster secret in a file that all nodes of one OS user on one machine share. The first node to start creates the file.
+/// The cluster secret in a file that all nodes of one OS user on one machine share. The first node to start creates the
+/// file.
 enum SharedSecret {
     /// The reason why no secret is available, and the remedy.
     struct Problem: Error {
@@ -16,13 +17,16 @@ enum SharedSecret {
         guard settings.cluster.secret == nil, let path = settings.cluster.secretFile else { return settings }
         var settings = settings
         do {
-            if try createSecretFile(path) { log.notice("the cluster secret was created; other nodes on this machine find it there", ["file": path]) }
+            if try createSecretFile(path) {
+                log.notice("the cluster secret was created; other nodes on this machine find it there", ["file": path])
+            }
             settings.cluster.secret = try SecretFile.read(path)
         } catch {
             let why = (error as? SystemError).map { "\(path): \($0)" } ?? "\(error)"
             throw Problem(
                 explanation: "there is no cluster secret, which authentication \"accounts\" needs: \(why); "
-                    + "name a file with one as cluster.secretFile, the same on every node")
+                    + "name a file with one as cluster.secretFile, the same on every node"
+            )
         }
         return settings
     }

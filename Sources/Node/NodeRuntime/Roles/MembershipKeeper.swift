@@ -36,7 +36,13 @@ import SystemIO
 
     var otherMembers: [Member] { context.membership.memberSet.members.filter { $0.id != context.id } }
 
-    func start() { if context.membership.memberSet.isKnown { recordListExists() } else { isBootstrapNode = context.settings.role == .master } }
+    func start() {
+        if context.membership.memberSet.isKnown {
+            recordListExists()
+        } else {
+            isBootstrapNode = context.settings.role == .master
+        }
+    }
 
     // MARK: Lists
 
@@ -63,10 +69,13 @@ import SystemIO
         }
         switch context.membership.evaluateOffer(text, to: context.identity, isFromMaster: isFromMaster) {
         case .ignored: break
-        case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
+        case .refused(let problem):
+            log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
             // A master makes a learner a voter only when it has caught up, and may need its vote from then on.
-            if context.membership.memberSet.member(context.id)?.kind == .learner, list.memberSet.member(context.id)?.kind == .voter {
+            if context.membership.memberSet.member(context.id)?.kind == .learner,
+                list.memberSet.member(context.id)?.kind == .voter
+            {
                 node.roles.caughtUpWithMaster()
             }
             do throws(SystemError) { try context.membership.install(list) } catch {
@@ -80,7 +89,8 @@ import SystemIO
         }
     }
 
-    /// Records in the node's state that a member list exists, so that a later start can detect that the list's file is missing.
+    /// Records in the node's state that a member list exists, so that a later start can detect that the list's file is
+    /// missing.
     private func recordListExists() {
         do throws(SystemError) { try directory.storeHasMemberList() } catch {
             log.warning("the node cannot store that it has a list of members", ["error": "\(error)"])
@@ -96,20 +106,34 @@ import SystemIO
         return ReplyError(.removed, "node \(context.id) was removed from the cluster, so it serves no data; \(advice)")
     }
 
-    /// Stores that this node was removed. The removal must survive a restart, because the cluster never admits this data directory again.
+    /// Stores that this node was removed. The removal must survive a restart, because the cluster never admits this
+    /// data directory again.
     func removedByMaster() {
         guard !directory.state.isRemoved else { return }
-        // The master's refusal is not authenticated. So with a cluster secret, the member list must also show this node as removed.
-        guard !context.hasClusterSecret || context.membership.removedMembers.contains(where: { $0.uuid == directory.state.uuid }) else { return }
+        // The master's refusal is not authenticated. So with a cluster secret, the member list must also show this node
+        // as removed.
+        guard
+            !context.hasClusterSecret
+                || context.membership.removedMembers.contains(where: { $0.uuid == directory.state.uuid })
+        else { return }
         log.logAndAudit(
-            "this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
+            """
+            this node was removed from the cluster, and serves no data any more; to join again it needs an empty data \
+            folder
+            """,
+            as: .error
+        )
         do throws(SystemError) { try directory.storeRemoved(true) } catch {
-            log.warning("the node cannot store that it was removed, and asks again after a restart", ["error": "\(error)"])
+            log.warning(
+                "the node cannot store that it was removed, and asks again after a restart",
+                ["error": "\(error)"]
+            )
         }
         node.clients.broadcast { $0.closeMasterConnections() }
     }
 
-    /// Clears a stored removal. This is needed if the master that removed this node failed before another node had the new member list.
+    /// Clears a stored removal. This is needed if the master that removed this node failed before another node had the
+    /// new member list.
     func admittedByMaster() {
         guard directory.state.isRemoved else { return }
         log.notice("this node is a member of the cluster after all, and serves again")
@@ -120,22 +144,24 @@ import SystemIO
 
     // MARK: Accidental bootstrap
 
-    /// Handles a peer that has this cluster's name and secret, but expects a different data directory at this node's address. That happens
-    /// when this node has lost its data directory and bootstrapped a second cluster by mistake.
+    /// Handles a peer that has this cluster's name and secret, but expects a different data directory at this node's
+    /// address. That happens when this node has lost its data directory and bootstrapped a second cluster by mistake.
     func foundExistingCluster(of peer: Frame.Hello) {
-        guard case .master(let master) = node.roles.current, !context.membership.memberSet.members.contains(where: { $0.uuid == peer.uuid })
+        guard case .master(let master) = node.roles.current,
+            !context.membership.memberSet.members.contains(where: { $0.uuid == peer.uuid })
         else { return }
         let finding = """
-            a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data directory: \
-            node \(peer.id) at \(peer.address) says so
+            a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with \
+            another data directory: node \(peer.id) at \(peer.address) says so
             """
         // A node that has just bootstrapped and has no writes yet exits, because that loses nothing.
         guard !isBootstrapNode || database.hasServedClients && master.advertisedPosition > .start else {
             return node.fail(
                 """
-                \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \
-                "\(peer.address)". To bootstrap another, stop the nodes of the old one first
-                """)
+                \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", \
+                "master": "\(peer.address)". To bootstrap another, stop the nodes of the old one first
+                """
+            )
         }
         guard duplicateClusterProblem == nil else { return }
         log.logAndAudit("two clusters have this name", ["why": finding], as: .error)

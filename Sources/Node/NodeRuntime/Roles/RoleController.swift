@@ -30,7 +30,9 @@ import Telemetry
     private(set) var hasStarted: Bool = false
 
     init(
-        _ node: any NodeServices & MasterDelegate & SlaveDelegate, _ database: DatabaseSupervisor, _ members: MembershipKeeper,
+        _ node: any NodeServices & MasterDelegate & SlaveDelegate,
+        _ database: DatabaseSupervisor,
+        _ members: MembershipKeeper,
         _ changes: MasterChanges
     ) {
         self.node = node
@@ -60,14 +62,21 @@ import Telemetry
         guard mayLeadUnelected else {
             if directory.state.wasMaster, !context.hasAutomaticFailover {
                 context.log.warning(
-                    "this node was master when it stopped, but does not resume that role automatically; see .promote", ["why": reasonNotToLead])
+                    "this node was master when it stopped, but does not resume that role automatically; see .promote",
+                    ["why": reasonNotToLead]
+                )
             }
             return becomeSlave()
         }
-        // Ask the other nodes first, because one may have been promoted while this node was down. Their answers may update the member list.
+        // Ask the other nodes first, because one may have been promoted while this node was down. Their answers may
+        // update the member list.
         askPeers { [self] found in
             let begin: @LoopActor () -> Void = { [self] in
-                if found.hasLaterEpoch || !mayLeadUnelected { becomeSlave() } else { leadUnelected(peerLogEnds: found.logEnds) }
+                if found.hasLaterEpoch || !mayLeadUnelected {
+                    becomeSlave()
+                } else {
+                    leadUnelected(peerLogEnds: found.logEnds)
+                }
             }
             if let address = found.newerOwnAddress { node.copyGuard.check(address, then: begin) } else { begin() }
         }
@@ -86,17 +95,27 @@ import Telemetry
     private var mayLeadUnelected: Bool {
         let state = directory.state
         guard !state.yieldedToRival else { return false }
-        // A forced master that stopped during its takeover has part of its log in the journal, which only another takeover applies.
+        // A forced master that stopped during its takeover has part of its log in the journal, which only another
+        // takeover applies.
         guard state.wasMaster || context.membership.list.split == nil else { return false }
         let start = UnelectedLeadership(
-            isBootstrapNode: context.settings.role == .master, wrote: state.wasMaster, hardState: state.hardState,
-            mayLackWhatItSent: directory.mayHaveLostSentWrites, othersMayElect: state.othersMayElect, isUnsettled: state.inDoubtWritesEnd != nil)
+            isBootstrapNode: context.settings.role == .master,
+            wrote: state.wasMaster,
+            hardState: state.hardState,
+            mayLackWhatItSent: directory.mayHaveLostSentWrites,
+            othersMayElect: state.othersMayElect,
+            isUnsettled: state.inDoubtWritesEnd != nil
+        )
         return start.isAllowed(context.id, memberSet, context.electionRules)
     }
 
     private var reasonNotToLead: String {
-        if directory.mayHaveLostSentWrites { return "its machine went down meanwhile, and other nodes may have writes that it lost" }
-        if directory.state.othersMayElect { return "nodes that don't know the last list of members may have chosen another master" }
+        if directory.mayHaveLostSentWrites {
+            return "its machine went down meanwhile, and other nodes may have writes that it lost"
+        }
+        if directory.state.othersMayElect {
+            return "nodes that don't know the last list of members may have chosen another master"
+        }
         return "it is not a voter, or has heard of a later master"
     }
 
@@ -114,7 +133,8 @@ import Telemetry
         guard !others.isEmpty else { return done(found) }
         var left = others.count
         for other in others {
-            // A node on the other side of a split is not asked. If it is a forced master, its answer still keeps this node from leading.
+            // A node on the other side of a split is not asked. If it is a forced master, its answer still keeps this
+            // node from leading.
             let send = context.splitSide.excludes(other.id) ? elections.sendRequest : elections.sendRequestToAnySide
             send(other.id, .peerStatus) { [self] replies in
                 let list: MemberList? = replies?.memberList.flatMap(Membership.parse)
@@ -147,10 +167,13 @@ import Telemetry
         context.neverRestartDatabase()
     }
 
-    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.StartParameters(role: .master, serverID: roles.serverID)) }
+    private func startMasterDatabase() {
+        context.database.server?.start(DatabaseServer.StartParameters(role: .master, serverID: roles.serverID))
+    }
 
     private func becomeSlave() {
-        SlaveStartup(context: context, snapshots: node.snapshots, fail: { [node] in node.fail($0) }) { [self] replica, divergence in
+        SlaveStartup(context: context, snapshots: node.snapshots, fail: { [node] in node.fail($0) }) {
+            [self] replica, divergence in
             follow(replica)
             if let divergence { current.slave?.rebuildDivergedDatabase(divergence) }
         }.run()
@@ -185,7 +208,8 @@ import Telemetry
             roles.fencingEnded()
             return becomeSlave()
         }
-        // Automatic failover had disabled restarts of the database. This node is still master, so no other node took over: restart it.
+        // Automatic failover had disabled restarts of the database. This node is still master, so no other node took
+        // over: restart it.
         if case .master = current { startMasterDatabase() }
     }
 }
@@ -210,10 +234,13 @@ extension RoleController: ElectionDelegate {
         context.isRelayingLog = !elections.logRecipients.isEmpty
         changes.failoverPause.masterChanged(to: context.id)
         slave.stop()
-        // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of the log known.
+        // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of
+        // the log known.
         slave.journal.whenIdle { [self] in
             guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
-            guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else { return elections.resign(.stopping) }
+            guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else {
+                return elections.resign(.stopping)
+            }
             roles.enter(.master(master))
             master.begin()
             database.roleChanged()
@@ -242,22 +269,30 @@ extension RoleController: ElectionDelegate {
         case .master(let master):
             let untouched = master.replicaStillSlave
             let touched = master.replicaBeingPromoted
-            let isPlanned: Bool = roles.isSwitchingOver && touched == nil && master.hasNoPendingCommits && context.probe.healthProblem == nil
+            let isPlanned: Bool =
+                roles.isSwitchingOver && touched == nil && master.hasNoPendingCommits
+                && context.probe.healthProblem == nil
             let logEnd: Position = master.logEnd
             master.stop()
             touched?.close()
-            if let untouched { follow(untouched) } else { fenceDatabase(why, keepingServerAt: isPlanned ? logEnd : nil) }
+            if let untouched {
+                follow(untouched)
+            } else {
+                fenceDatabase(why, keepingServerAt: isPlanned ? logEnd : nil)
+            }
         }
     }
 
     private func fenceDatabase(_ why: StepDownReason, keepingServerAt position: Position?) {
         roles.fencingBegan()
         context.replicationLog.detachJournal()
-        database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
+        database.disconnect(
+            ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly")
+        )
         context.appliedPosition.reset()
         node.clients.broadcast { $0.masterChanged() }
-        // Publish now, so that sessions know the reason before their database connections break. The usual publication at the end of this
-        // event loop iteration could be delayed by syncing the new epoch to disk.
+        // Publish now, so that sessions know the reason before their database connections break. The usual publication
+        // at the end of this event loop iteration could be delayed by syncing the new epoch to disk.
         node.clients.publishNow()
         database.fence(keepingServerAt: position)
     }

@@ -59,7 +59,10 @@ import SystemIO
 
     func caughtUpWithMaster() {
         do throws(SystemError) { try directory.store(gaveWay: false) } catch {
-            context.log.warning("this node cannot store that it may vote again, and abstains until it can", ["error": "\(error)"])
+            context.log.warning(
+                "this node cannot store that it may vote again, and abstains until it can",
+                ["error": "\(error)"]
+            )
         }
     }
 
@@ -76,19 +79,25 @@ import SystemIO
 
     var masterAddress: NodeAddress? {
         if isMaster { return NodeAddress(context.advertisedAddress) }
-        if let leader = elections.leader, leader != context.id, let member = memberSet.member(leader) { return elections.address(of: member) }
+        if let leader = elections.leader, leader != context.id, let member = memberSet.member(leader) {
+            return elections.address(of: member)
+        }
         return context.hasAutomaticFailover ? nil : leaderLink?.leaderAddress
     }
 
-    /// The database's `server_id`. On a master it encodes the epoch and the node ID. On a slave it is a value that no logged transaction has.
+    /// The database's `server_id`. On a master it encodes the epoch and the node ID. On a slave it is a value that no
+    /// logged transaction has.
     var serverID: UInt32 {
-        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.serverID : nil) ?? WriterID.nonMasterServerID(context.id)
+        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.serverID : nil)
+            ?? WriterID.nonMasterServerID(context.id)
     }
 
     var masterDescription: String { masterAddress?.description ?? "-" }
 
     var noMasterReason: String {
-        guard let reason = current.master?.takeover?.cannotServeReason else { return "there is no master now; see .status" }
+        guard let reason = current.master?.takeover?.cannotServeReason else {
+            return "there is no master now; see .status"
+        }
         return "there is no master now: this node was elected, and can't serve, since \(reason)"
     }
 
@@ -98,34 +107,51 @@ import SystemIO
         voterState(isAsked: promotion?.hasPolledPeers == true || elections.isTransferUnfinished || mustLeadAgain)
     }
 
-    /// Whether this node stepped down only to settle a split, or is the only voter after a forced promotion, so that no other node can lead.
-    private var mustLeadAgain: Bool { elections.isOutbidding || context.membership.list.split != nil && memberSet.voters == [context.id] }
+    /// Whether this node stepped down only to settle a split, or is the only voter after a forced promotion, so that no
+    /// other node can lead.
+    private var mustLeadAgain: Bool {
+        elections.isOutbidding || context.membership.list.split != nil && memberSet.voters == [context.id]
+    }
 
     func voterState(isAsked: Bool) -> VoterState? {
         if directory.state.yieldedToRival, promotion?.isForced != true { return .yielded(memberSet) }
         switch current {
         case .none: return nil
-        case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), memberSet: memberSet, isElectable: false)
+        case .master(let master):
+            return VoterState(logEnd: LogEnd(master.logEnd), memberSet: memberSet, isElectable: false)
         case .witness(let witness):
-            return VoterState(logEnd: LogEnd(Position.start), memberSet: memberSet, isElectable: false, trusted: witness.inSyncNodes)
+            return VoterState(
+                logEnd: LogEnd(Position.start),
+                memberSet: memberSet,
+                isElectable: false,
+                trusted: witness.inSyncNodes
+            )
         case .slave(let slave):
             let replica = slave.replica
             guard replica.isLogEndKnown else { return nil }
-            // A journal that has not been compared with the database yet may have to be reset, so the node should not campaign with it.
+            // A journal that has not been compared with the database yet may have to be reset, so the node should not
+            // campaign with it.
             let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
             // While failover is paused, only the master that it was paused for campaigns automatically.
             let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
             let candidacy = Candidacy(
-                isWanted: mayStand || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
+                isWanted: mayStand || isAsked,
+                hasConsistentLog: fits && slave.snapshot.hasConsistentLog,
+                isStopping: context.isStopping
+            )
             let defers: Bool =
                 !isAsked
                 && (!context.settings.failover.votes
                     || context.sites.defersCampaign(of: context.id, in: memberSet, lastLeader: elections.lastLeader.id))
             let differs: Bool = slave.delegate.divergedNodes.contains(context.id)
             return VoterState(
-                logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, memberSet: memberSet,
-                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe || differs || defers,
-                onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked)
+                logEnd: LogEnd(replica.logEnd),
+                acknowledged: slave.logLossMonitor.acknowledgedLogEnd,
+                memberSet: memberSet,
+                isElectable: candidacy.isElectable,
+                campaignsLast: slave.cannotServe || differs || defers,
+                onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked
+            )
         }
     }
 }

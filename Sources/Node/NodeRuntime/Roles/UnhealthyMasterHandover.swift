@@ -7,10 +7,12 @@ import NodeCore
 import NodeLogging
 import PeerTransport
 
-/// Hands the master role to a healthy slave when the master's database cannot work, and retries until a slave takes over.
+/// Hands the master role to a healthy slave when the master's database cannot work, and retries until a slave takes
+/// over.
 ///
-/// If the disk is full, an ordinary switchover is tried first. If the database does not answer, start or apply the log, the handover is
-/// immediate. Writes that only this database has were never acknowledged, and are rolled back as after any failover.
+/// If the disk is full, an ordinary switchover is tried first. If the database does not answer, start or apply the log,
+/// the handover is immediate. Writes that only this database has were never acknowledged, and are rolled back as after
+/// any failover.
 @LoopActor final class UnhealthyMasterHandover {
     private static let retryMs = 2000
     /// The time for which an elected node that may differ from its log waits for a node to hand over to.
@@ -44,10 +46,12 @@ import PeerTransport
             handOverIfBehind()
             return resetAfterRecovery()
         }
-        if lastFailureState != state { context.log.logAndAudit("the database can't do its work", ["why": reason], as: .error) }
+        if lastFailureState != state {
+            context.log.logAndAudit("the database can't do its work", ["why": reason], as: .error)
+        }
         lastFailureState = state
-        guard let master = node.roles.current.master, context.hasAutomaticFailover, !changes.failoverPause.isPaused, !node.roles.isSwitchingOver,
-            lastAttemptMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
+        guard let master = node.roles.current.master, context.hasAutomaticFailover, !changes.failoverPause.isPaused,
+            !node.roles.isSwitchingOver, lastAttemptMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
         else { return }
         guard let bestCandidate = master.candidates.best else { return reportNoCandidate() }
         lastAttemptMs = EventLoop.nowMs()
@@ -56,7 +60,10 @@ import PeerTransport
             return changes.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
         }
         context.log.logAndAudit(
-            "handing over to a node whose database works", ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason], as: .warning)
+            "handing over to a node whose database works",
+            ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason],
+            as: .warning
+        )
         node.elections.handOver(to: bestCandidate.id, waitedMs: context.probe.unansweredPingMs, trouble: reason)
     }
 
@@ -67,27 +74,41 @@ import PeerTransport
         }
         let nowMs: Int = EventLoop.nowMs()
         lacksSuccessorSinceMs = master.candidates.best == nil ? lacksSuccessorSinceMs ?? nowMs : nil
-        if !context.hasAutomaticFailover || changes.failoverPause.isPaused || nowMs - (lacksSuccessorSinceMs ?? nowMs) >= Self.successorWaitMs {
+        if !context.hasAutomaticFailover || changes.failoverPause.isPaused
+            || nowMs - (lacksSuccessorSinceMs ?? nowMs) >= Self.successorWaitMs
+        {
             takeover.acceptCrashDoubt()
         }
     }
 
-    /// Among nodes with the same log, the one that has applied it serves soonest. A node that an operator has chosen stays.
+    /// Among nodes with the same log, the one that has applied it serves soonest. A node that an operator has chosen
+    /// stays.
     private func handOverIfBehind() {
-        guard let successor = node.roles.current.master?.fasterSuccessor, context.hasAutomaticFailover, !changes.failoverPause.isPaused,
-            node.roles.promotion == nil, lastOfferMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
+        guard let successor = node.roles.current.master?.fasterSuccessor, context.hasAutomaticFailover,
+            !changes.failoverPause.isPaused, node.roles.promotion == nil,
+            lastOfferMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
         else { return }
         lastOfferMs = EventLoop.nowMs()
         let reason = "it was still applying the log"
-        context.log.logAndAudit("handing over to a node that has applied the log", ["to": "\(successor.id)@\(successor.address)"])
+        context.log.logAndAudit(
+            "handing over to a node that has applied the log",
+            ["to": "\(successor.id)@\(successor.address)"]
+        )
         let heardMs = node.elections.formerLeaderHeardMs
-        node.elections.handOver(to: successor.id, waitedMs: heardMs == 0 ? 0 : EventLoop.nowMs() - heardMs, trouble: reason)
+        node.elections.handOver(
+            to: successor.id,
+            waitedMs: heardMs == 0 ? 0 : EventLoop.nowMs() - heardMs,
+            trouble: reason
+        )
     }
 
     private func reportNoCandidate() {
         guard !hasReportedNoCandidate else { return }
         hasReportedNoCandidate = true
-        context.log.warning("this master can't hand over", ["why": "no up-to-date slave has a working database; .nodes shows their states"])
+        context.log.warning(
+            "this master can't hand over",
+            ["why": "no up-to-date slave has a working database; .nodes shows their states"]
+        )
     }
 
     private func resetAfterRecovery() {

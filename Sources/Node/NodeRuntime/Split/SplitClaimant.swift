@@ -50,7 +50,8 @@ import SystemIO
 
     private func ask(_ id: NodeID, done: @escaping @LoopActor () -> Void) {
         elections.sendRequestToAnySide(id, .peerStatus) { [self] replies in
-            guard let replies, replies.peerStatus != nil || isUnknown(in: replies.memberList), let claim = party.claim else {
+            guard let replies, replies.peerStatus != nil || isUnknown(in: replies.memberList), let claim = party.claim
+            else {
                 standoffs[id] = nil
                 return done()
             }
@@ -72,7 +73,14 @@ import SystemIO
         return !list.memberSet.members.contains { $0.uuid == uuid } && !list.removedMembers.contains { $0.uuid == uuid }
     }
 
-    private func carryOut(_ verdict: SplitVerdict, of id: NodeID, _ claim: SplitClaim, epoch: Epoch, history: LogHistory, _ listText: String?) {
+    private func carryOut(
+        _ verdict: SplitVerdict,
+        of id: NodeID,
+        _ claim: SplitClaim,
+        epoch: Epoch,
+        history: LogHistory,
+        _ listText: String?
+    ) {
         guard let master = party.master, master.epoch == claim.epoch, !delaysWrites else { return }
         standoffs[id] = nil
         switch verdict {
@@ -81,15 +89,16 @@ import SystemIO
         case .outbid: elections.outbid(epoch)
         case .keepsWrites:
             standoffs[id] = """
-                This master lacks writes of node \(id), which stays out while no client has written here since the forced promotion. \
-                The first write here discards them; to keep them, bring back a majority of its side, or run .promote force on it.
+                This master lacks writes of node \(id), which stays out while no client has written here since the \
+                forced promotion. The first write here discards them; to keep them, bring back a majority of its side, \
+                or run .promote force on it.
                 """
         case .yield, .yieldIfUnwritten:
             guard let list = listText.flatMap(Membership.parse) else { return }
             guard context.membership.list.mayYield else {
                 standoffs[id] = """
-                    There are two masters: node \(id) leads the nodes that a forced promotion excluded, and its side prevails. \
-                    Send clients there, and remove voters here until fewer than three are left.
+                    There are two masters: node \(id) leads the nodes that a forced promotion excluded, and its side \
+                    prevails. Send clients there, and remove voters here until fewer than three are left.
                     """
                 return
             }
@@ -106,11 +115,13 @@ import SystemIO
     /// Waits until no write is running, so that none is acknowledged between the check and the step down.
     private func giveWayIfUnwritten(to id: NodeID, _ list: MemberList, _ claim: SplitClaim, deadlineMs: Int) {
         clients.findActiveWork(endingReadersAfterMs: Self.drainMsMax / 2, holdsReplayable: false) { [self] work in
-            guard let now = party.claim, now.epoch == claim.epoch, now.lastWrite == claim.lastWrite, context.membership.list.mayYield,
-                EventLoop.nowMs() < deadlineMs
+            guard let now = party.claim, now.epoch == claim.epoch, now.lastWrite == claim.lastWrite,
+                context.membership.list.mayYield, EventLoop.nowMs() < deadlineMs
             else { return delaysWrites = false }
             guard work.allSatisfy(\.isOnlyLock) else {
-                context.loop.after(milliseconds: Self.drainCheckMs) { [self] in giveWayIfUnwritten(to: id, list, claim, deadlineMs: deadlineMs) }
+                context.loop.after(milliseconds: Self.drainCheckMs) { [self] in
+                    giveWayIfUnwritten(to: id, list, claim, deadlineMs: deadlineMs)
+                }
                 return
             }
             party.giveWay(to: id, list: list, losingWritesAfter: nil)
@@ -118,7 +129,8 @@ import SystemIO
         }
     }
 
-    /// Stores that the log so far has only the node's own writes. After a restart, they could not be told from clients' writes.
+    /// Stores that the log so far has only the node's own writes. After a restart, they could not be told from clients'
+    /// writes.
     private func recordUnwritten() {
         guard let master = party.master, master.takeover == nil, !isRecordingUnwritten else { return }
         let end: Position = master.logEnd
@@ -129,7 +141,10 @@ import SystemIO
             isRecordingUnwritten = false
             guard work.isEmpty, party.master === master, let claim = party.claim, claim.lastWrite == nil else { return }
             do throws(SystemError) { try context.directory.store(unwrittenThrough: end) } catch {
-                context.log.warning("the node can't store that no client has written since the forced promotion", ["error": "\(error)"])
+                context.log.warning(
+                    "the node can't store that no client has written since the forced promotion",
+                    ["error": "\(error)"]
+                )
             }
         }
     }

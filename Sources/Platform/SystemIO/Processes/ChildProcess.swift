@@ -16,7 +16,9 @@ package final class ChildProcess {
     /// - Parameters:
     ///   - input: -1 stands for /dev/null.
     ///   - output: -1 stands for `errors`.
-    package init(_ command: ProcessCommand, input: Int32 = -1, output: Int32 = -1, errors: Int32 = STDERR_FILENO) throws(SystemError) {
+    package init(_ command: ProcessCommand, input: Int32 = -1, output: Int32 = -1, errors: Int32 = STDERR_FILENO)
+        throws(SystemError)
+    {
         pid = try Self.spawn(command, streams: [input, output < 0 ? errors : output, errors], isBound: true)
         descriptor = ddb_process_descriptor(pid)
         // The initializer is complete, so `deinit` kills the child.
@@ -55,7 +57,12 @@ package final class ChildProcess {
         while true {
             // Without a pidfd, poll once a second.
             let pollUntilMs: UInt64 = descriptor < 0 ? min(untilMs, MonotonicClock.nowMs() + 1000) : untilMs
-            let wait: WaitOutcome = .waitForFirst(stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
+            let wait: WaitOutcome = .waitForFirst(
+                stop: stop,
+                exitOf: descriptor,
+                readable: readable,
+                untilMs: pollUntilMs
+            )
             if hasEnded { return .exit }
             guard wait == .exit || wait == .timeout && MonotonicClock.nowMs() < untilMs else { return wait }
             // A library closed the pidfd by mistake. Its number may belong to another file by now, so it stays open.

@@ -43,7 +43,9 @@ package final class PipeEnd {
     package func makeNonBlocking() { _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | Int32(O_NONBLOCK)) }
 
     /// Reads the available bytes, waiting until there is at least one. The end must be non-blocking.
-    package func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(SystemError) -> TransferResult {
+    package func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(SystemError)
+        -> TransferResult
+    {
         try transfer("read", stop, POLLIN) { Glibc.read(descriptor, bytes.baseAddress, bytes.count) }
     }
 
@@ -56,7 +58,9 @@ package final class PipeEnd {
     package func readLines(untilMs: UInt64 = .max, _ receive: ([UInt8]) -> Void) {
         var chunk: [UInt8] = [UInt8](repeating: 0, count: 64 << 10)
         var line: [UInt8] = []
-        while MonotonicClock.nowMs() < untilMs, WaitOutcome.waitForFirst(stop: nil, readable: descriptor, untilMs: untilMs) == .readable {
+        while MonotonicClock.nowMs() < untilMs,
+            WaitOutcome.waitForFirst(stop: nil, readable: descriptor, untilMs: untilMs) == .readable
+        {
             let count: Int = Glibc.read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR || errno == EAGAIN { continue }
             guard count > 0 else { break }
@@ -71,7 +75,9 @@ package final class PipeEnd {
         if !line.isEmpty { receive(line) }
     }
 
-    private func transfer(_ call: String, _ stop: StopRequest, _ events: Int32, _ body: () -> Int) throws(SystemError) -> TransferResult {
+    private func transfer(_ call: String, _ stop: StopRequest, _ events: Int32, _ body: () -> Int) throws(SystemError)
+        -> TransferResult
+    {
         while true {
             if stop.isRequested { return .stopRequested }
             let count: Int = body()
@@ -79,7 +85,8 @@ package final class PipeEnd {
             if count == 0 || errno == EPIPE { return .otherEndClosed }
             guard errno == EAGAIN || errno == EINTR else { throw SystemError(call) }
             var watched: [pollfd] = [
-                pollfd(fd: descriptor, events: Int16(events), revents: 0), pollfd(fd: stop.descriptor, events: Int16(POLLIN), revents: 0),
+                pollfd(fd: descriptor, events: Int16(events), revents: 0),
+                pollfd(fd: stop.descriptor, events: Int16(POLLIN), revents: 0),
             ]
             _ = poll(&watched, 2, -1)
         }

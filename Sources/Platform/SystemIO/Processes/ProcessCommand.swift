@@ -23,7 +23,12 @@ package struct ProcessCommand: Sendable {
     /// The name in process lists, if it is not the program's path.
     package var title: String?
 
-    package init(_ program: String, _ arguments: [String], environment: [String: String?] = [:], in directory: String = ".") {
+    package init(
+        _ program: String,
+        _ arguments: [String],
+        environment: [String: String?] = [:],
+        in directory: String = "."
+    ) {
         self.program = program
         self.arguments = arguments
         self.environment = environment
@@ -46,7 +51,9 @@ package struct ProcessCommand: Sendable {
         var next: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?> = environ
         while let entry = next.pointee {
             let name: String = String(String(cString: entry).unicodeScalars.prefix { $0 != "=" })
-            if changes[name] == nil { entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1))) }
+            if changes[name] == nil {
+                entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1)))
+            }
             next += 1
         }
         return entries

@@ -4,7 +4,9 @@ package enum ProcessExit: Equatable, Sendable, CustomStringConvertible {
     case killed(signal: Int32)
     case unknown
 
-    init(waitStatus status: Int32) { self = status & 0x7F == 0 ? .exited(code: status >> 8 & 0xFF) : .killed(signal: status & 0x7F) }
+    init(waitStatus status: Int32) {
+        self = status & 0x7F == 0 ? .exited(code: status >> 8 & 0xFF) : .killed(signal: status & 0x7F)
+    }
 
     package var isSuccess: Bool { self == .exited(code: 0) }
 

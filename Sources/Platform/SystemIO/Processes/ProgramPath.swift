@@ -3,7 +3,9 @@ import Glibc
 /// Finds programs by name.
 package enum ProgramPath {
     /// These directories are searched after PATH, because a service's PATH often lacks them.
-    package static let standardDirectories: [String] = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin", "/usr/local/bin"]
+    package static let standardDirectories: [String] = [
+        "/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin", "/usr/local/bin",
+    ]
 
     package static var directories: [String] {
         (getenv("PATH").map { String(cString: $0).split(separator: ":").map(String.init) } ?? []) + standardDirectories

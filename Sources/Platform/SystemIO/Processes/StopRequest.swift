@@ -18,5 +18,7 @@ package final class StopRequest: Sendable {
     package var isRequested: Bool { wait(ms: 0) }
 
     /// Waits up to `ms` for a stop request and returns whether there is one.
-    package func wait(ms: UInt64) -> Bool { WaitOutcome.waitForFirst(stop: self, untilMs: MonotonicClock.nowMs() + ms) == .stop }
+    package func wait(ms: UInt64) -> Bool {
+        WaitOutcome.waitForFirst(stop: self, untilMs: MonotonicClock.nowMs() + ms) == .stop
+    }
 }

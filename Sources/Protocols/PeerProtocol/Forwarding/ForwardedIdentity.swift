@@ -13,7 +13,11 @@ package struct ForwardedIdentity: Equatable, Sendable {
     package var mayHaveLostSequenceValues: Bool
 
     package init(
-        id: SessionID, isBoundToMaster: Bool, lastInsertID: UInt64, level: ForwardingLevel = .current, mayHaveLostSequenceValues: Bool = false
+        id: SessionID,
+        isBoundToMaster: Bool,
+        lastInsertID: UInt64,
+        level: ForwardingLevel = .current,
+        mayHaveLostSequenceValues: Bool = false
     ) {
         self.id = id
         self.isBoundToMaster = isBoundToMaster
@@ -35,7 +39,11 @@ extension ForwardedIdentity {
     /// Returns nil if the session's ID is invalid.
     init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         guard let id = SessionID(try reader.integer(UInt32.self)) else { return nil }
-        self.init(id: id, isBoundToMaster: try reader.integer(UInt8.self) != 0, lastInsertID: try reader.integer(UInt64.self))
+        self.init(
+            id: id,
+            isBoundToMaster: try reader.integer(UInt8.self) != 0,
+            lastInsertID: try reader.integer(UInt64.self)
+        )
         level = ForwardingLevel(rawValue: try reader.integer(UInt8.self)) ?? .current
         mayHaveLostSequenceValues = try reader.integer(UInt8.self) != 0
     }

@@ -3,12 +3,14 @@ package import MySQLProtocol
 package import SessionMachine
 import StatementGate
 
-/// One part of the master's reply to a forwarded statement. It keeps the database's format, so that any front end can encode it.
+/// One part of the master's reply to a forwarded statement. It keeps the database's format, so that any front end can
+/// encode it.
 ///
 /// Each part is one packet: a byte for its kind, then its payload. `sessionState` follows the last part of a reply.
 package enum ForwardedReply {
     enum Kind: UInt8 {
-        case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult
+        case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress,
+            announcedResult
         case carriedVariables, rows, authChallenge, sessionBegan
     }
 
@@ -50,7 +52,8 @@ package enum ForwardedReply {
             case .rowPiece: self = .rowPiece(try PayloadChunk(&reader))
             case .wantsFile: self = .wantsFile([UInt8](rest))
             case .authChallenge: self = .authChallenge([UInt8](rest))
-            case .sessionBegan: self = .sessionBegan(rest.isEmpty ? nil : MasterTerm(rawValue: try reader.integer(UInt64.self)))
+            case .sessionBegan:
+                self = .sessionBegan(rest.isEmpty ? nil : MasterTerm(rawValue: try reader.integer(UInt64.self)))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
             case .ended: self = .ended(try ResultEnd(&reader))
@@ -129,12 +132,17 @@ extension PayloadChunk {
         let flags = try reader.integer(UInt8.self)
         let packetBytes = try reader.integer(UInt32.self)
         self.init(
-            bytes: reader.unreadBytes, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
-            isLast: flags & Flag.last != 0)
+            bytes: reader.unreadBytes,
+            packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil,
+            isFirst: flags & Flag.first != 0,
+            isLast: flags & Flag.last != 0
+        )
     }
 
     var forwardingBytes: [UInt8] {
-        var head = [(isFirst ? Flag.first : 0) | (isLast ? Flag.last : 0) | (packetBytes == nil ? 0 : Flag.beginsPacket)]
+        var head = [
+            (isFirst ? Flag.first : 0) | (isLast ? Flag.last : 0) | (packetBytes == nil ? 0 : Flag.beginsPacket)
+        ]
         head.append(littleEndian: UInt32(packetBytes ?? 0))
         return head + bytes
     }
@@ -185,7 +193,12 @@ extension ResultEnd {
         case PositionTag.start: return .start
         case PositionTag.gtid:
             return Position(
-                GTID(domain: try reader.integer(UInt32.self), server: try reader.integer(UInt32.self), sequence: try reader.integer(UInt64.self)))
+                GTID(
+                    domain: try reader.integer(UInt32.self),
+                    server: try reader.integer(UInt32.self),
+                    sequence: try reader.integer(UInt64.self)
+                )
+            )
         default: throw TruncatedPayloadError()
         }
     }
@@ -202,7 +215,9 @@ extension ResultEnd {
     }
 
     private func encodePosition(into frame: inout [UInt8]) {
-        guard let gtid = position?.gtid else { return frame.append(position == nil ? PositionTag.none : PositionTag.start) }
+        guard let gtid = position?.gtid else {
+            return frame.append(position == nil ? PositionTag.none : PositionTag.start)
+        }
         frame.append(PositionTag.gtid)
         frame.append(littleEndian: gtid.domain)
         frame.append(littleEndian: gtid.serverID)
@@ -283,15 +298,27 @@ extension LexicalMode {
         charset = ClientCharset(rawValue: bits >> 3) ?? .unreadable
     }
 
-    var forwardingByte: UInt8 { (ansiQuotes ? 1 : 0) | (noBackslashEscapes ? 2 : 0) | (isOracleMode ? 4 : 0) | charset.rawValue << 3 }
+    var forwardingByte: UInt8 {
+        (ansiQuotes ? 1 : 0) | (noBackslashEscapes ? 2 : 0) | (isOracleMode ? 4 : 0) | charset.rawValue << 3
+    }
 }
 
 extension MasterSessionReport {
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        self.init(pins: PinReasons(rawValue: try reader.integer(UInt16.self)), lexicalMode: LexicalMode(forwarded: try reader.integer(UInt8.self)))
+        self.init(
+            pins: PinReasons(rawValue: try reader.integer(UInt16.self)),
+            lexicalMode: LexicalMode(forwarded: try reader.integer(UInt8.self))
+        )
         guard !reader.unreadBytes.isEmpty else { return }
-        var details = Details(hasUncopiedVariables: try reader.integer(UInt8.self) != 0, lastInsertID: try reader.integer(UInt64.self), settings: [])
-        details.values = PinnedValues(unixTimeMicroseconds: try reader.integer(UInt64.self), randomSeed: try reader.integer(UInt64.self))
+        var details = Details(
+            hasUncopiedVariables: try reader.integer(UInt8.self) != 0,
+            lastInsertID: try reader.integer(UInt64.self),
+            settings: []
+        )
+        details.values = PinnedValues(
+            unixTimeMicroseconds: try reader.integer(UInt64.self),
+            randomSeed: try reader.integer(UInt64.self)
+        )
         for _ in 0..<(try reader.integer(UInt8.self)) {
             let variables = try reader.lengthEncodedText().split(separator: ",").map(String.init)
             details.settings.append(SessionSetting(Set(variables), [UInt8](try reader.lengthEncodedString())))
@@ -299,7 +326,10 @@ extension MasterSessionReport {
         if !reader.unreadBytes.isEmpty { details.writes = TransactionWrites(rawValue: try reader.integer(UInt8.self)) }
         if !reader.unreadBytes.isEmpty {
             let name: [UInt8] = [UInt8](try reader.lengthEncodedString())
-            details.partialEffects = PartialEffects(database: name.isEmpty ? nil : name, lastWrite: Position(GTID(try reader.lengthEncodedText())))
+            details.partialEffects = PartialEffects(
+                database: name.isEmpty ? nil : name,
+                lastWrite: Position(GTID(try reader.lengthEncodedText()))
+            )
         }
         self.details = details
     }

@@ -33,42 +33,60 @@ package enum ForwardedRequest: Equatable, Sendable {
     case interruption
     /// Ends the session as the end of its connection would. This has no reply, and only `beginSession` may follow.
     case endSession
-    /// Begins another session on the connection. The reply is `ForwardedReply.sessionBegan`, or the end of the connection.
+    /// Begins another session on the connection. The reply is `ForwardedReply.sessionBegan`, or the end of the
+    /// connection.
     case beginSession
     /// The client has sent a ping, so its session is not idle. This has no reply.
     case keepAlive
-    /// The session was killed, so the end of the connection, which follows, also stops a running write. This has no reply.
+    /// The session was killed, so the end of the connection, which follows, also stops a running write. This has no
+    /// reply.
     case kill
-    /// Another statement of the client's request follows the next one, so the session keeps its database connection. This has no reply.
+    /// Another statement of the client's request follows the next one, so the session keeps its database connection.
+    /// This has no reply.
     case moreStatements
     /// The client has sent COM_RESET_CONNECTION. The session keeps its login, options and database.
     case reset
 
     enum Kind: UInt8 {
-        case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption, commitID, identity, runOptions
-        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession, beginSession
+        case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption,
+            commitID, identity, runOptions
+        case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession,
+            beginSession
         case keepAlive, kill, moreStatements, reset
     }
 
-    /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being read.
-    package static func isStatement(kind: UInt8) -> Bool { [.query, .preparation, .execution].contains(Kind(rawValue: kind)) }
+    /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being
+    /// read.
+    package static func isStatement(kind: UInt8) -> Bool {
+        [.query, .preparation, .execution].contains(Kind(rawValue: kind))
+    }
 
     // MARK: Decoding
 
     /// Returns nil if the frame is malformed or of an unknown kind.
     package init?(_ frame: UnsafeRawBufferPointer) {
         var reader: PayloadReader = PayloadReader(frame)
-        guard let kind = (try? reader.integer(UInt8.self)).flatMap(Kind.init), let request = try? Self.read(kind, &reader) else { return nil }
+        guard let kind = (try? reader.integer(UInt8.self)).flatMap(Kind.init),
+            let request = try? Self.read(kind, &reader)
+        else { return nil }
         self = request
     }
 
-    private static func read(_ kind: Kind, _ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest? {
+    private static func read(_ kind: Kind, _ reader: inout PayloadReader) throws(TruncatedPayloadError)
+        -> ForwardedRequest?
+    {
         switch kind {
         case .query: .statement([UInt8](reader.unreadBytes), .text)
         case .preparation: .statement([UInt8](reader.unreadBytes), .preparation)
         case .fieldList: .statement([UInt8](reader.unreadBytes), .fieldList)
         case .execution: try readExecution(&reader)
-        case .fetch: .statement([], .fetch(StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))))
+        case .fetch:
+            .statement(
+                [],
+                .fetch(
+                    StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))
+                )
+            )
         case .closeCursor: .closeCursor(try reader.integer(UInt32.self))
         case .loginOptions: try readLoginOptions(&reader)
         case .login: .login([UInt8](reader.unreadBytes))
@@ -85,7 +103,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .moreStatements: .moreStatements
         case .reset: .reset
         case .database: .database([UInt8](reader.unreadBytes))
-        case .checkNames: .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
+        case .checkNames:
+            .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
         case .commitID: TransactionID(reader.remainingText).map { .commitID($0) }
         case .transactionID: TransactionID(reader.remainingText).map { .transactionID($0) }
         case .outcome: TransactionID(reader.remainingText).map { .outcome($0) }
@@ -93,7 +112,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         }
     }
 
-    private static func readExecution(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest? {
+    private static func readExecution(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> ForwardedRequest?
+    {
         guard let kind = StatementValues.Kind(rawValue: try reader.integer(UInt8.self)) else { return nil }
         let cursor: UInt32 = try reader.integer(UInt32.self)
         let hasDatabase: Bool = try reader.integer(UInt8.self) != 0
@@ -102,10 +122,20 @@ package enum ForwardedRequest: Equatable, Sendable {
         let payload: [UInt8] = [UInt8](try reader.lengthEncodedString())
         var long: [StatementValues.LongData] = []
         while !reader.unreadBytes.isEmpty {
-            long.append(StatementValues.LongData(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
+            long.append(
+                StatementValues.LongData(
+                    parameter: try reader.integer(UInt16.self),
+                    bytes: [UInt8](try reader.lengthEncodedString())
+                )
+            )
         }
         let values: StatementValues = StatementValues(
-            kind, payload: payload, long: long, database: hasDatabase ? database : nil, cursor: cursor == 0 ? nil : cursor)
+            kind,
+            payload: payload,
+            long: long,
+            database: hasDatabase ? database : nil,
+            cursor: cursor == 0 ? nil : cursor
+        )
         return .statement(sql, .execution(values))
     }
 
@@ -113,9 +143,14 @@ package enum ForwardedRequest: Equatable, Sendable {
         let flags: UInt8 = try reader.integer(UInt8.self)
         let isDriver: Bool = try reader.integer(UInt8.self) != 0
         // The collation becomes a part of SQL that the gate does not see.
-        guard reader.remainingText.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }) else { return nil }
+        guard reader.remainingText.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }) else {
+            return nil
+        }
         var options: LoginOptions = LoginOptions(
-            countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText)
+            countsFoundRows: flags & 1 != 0,
+            sendsFiles: flags & 2 != 0,
+            collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText
+        )
         (options.ignoresSpace, options.isInteractive) = (flags & 4 != 0, flags & 8 != 0)
         return .loginOptions(options, isDriver: isDriver)
     }
@@ -206,7 +241,8 @@ extension PayloadReader {
 
 extension RunOptions {
     private enum Flag {
-        static let isPinned: UInt8 = 1, isRepetition: UInt8 = 2, followsSlaveRead: UInt8 = 4, hasCommitID: UInt8 = 64, hasTerm: UInt8 = 128
+        static let isPinned: UInt8 = 1, isRepetition: UInt8 = 2, followsSlaveRead: UInt8 = 4, hasCommitID: UInt8 = 64,
+            hasTerm: UInt8 = 128
         static let missingCountsShift: UInt8 = 3
     }
 
@@ -214,8 +250,10 @@ extension RunOptions {
     fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let flags: UInt8 = try reader.integer(UInt8.self)
         var values: PinnedValues = PinnedValues(
-            unixTimeMicroseconds: try reader.integer(UInt64.self), randomSeed: try reader.integer(UInt64.self),
-            insertID: try reader.integer(UInt64.self))
+            unixTimeMicroseconds: try reader.integer(UInt64.self),
+            randomSeed: try reader.integer(UInt64.self),
+            insertID: try reader.integer(UInt64.self)
+        )
         if flags & Flag.hasTerm != 0 { values.term = MasterTerm(rawValue: try reader.integer(UInt64.self)) }
         let id: TransactionID? = TransactionID(reader.remainingText)
         guard id?.isAutomatic ?? reader.unreadBytes.isEmpty else { return nil }

@@ -57,7 +57,12 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
         /// Whether the cluster refuses writes because of an import.
         package var isImporting: Bool?
 
-        package init(uuid: String, promotion: Promotion? = nil, undonePromotionID: UInt32? = nil, removed: Set<String> = []) {
+        package init(
+            uuid: String,
+            promotion: Promotion? = nil,
+            undonePromotionID: UInt32? = nil,
+            removed: Set<String> = []
+        ) {
             self.uuid = uuid
             self.promotion = promotion
             self.undonePromotionID = undonePromotionID
@@ -101,22 +106,35 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
     package static let version: Int = 1
     package static let bytesMax: Int = 128 << 10
 
-    /// Returns the message with its values in range. Operators see its texts in their terminals, and a gateway is not trusted.
+    /// Returns the message with its values in range. Operators see its texts in their terminals, and a gateway is not
+    /// trusted.
     package var sanitized: GatewayMessage {
         func word(_ text: String) -> String {
-            String(decoding: text.utf8.prefix(64).map { (0x21...0x7e).contains($0) ? $0 : UInt8(ascii: "_") }, as: UTF8.self)
+            String(
+                decoding: text.utf8.prefix(64).map { (0x21...0x7e).contains($0) ? $0 : UInt8(ascii: "_") },
+                as: UTF8.self
+            )
         }
         func slot(_ slot: UInt32?) -> UInt32? { slot.flatMap { $0 < SessionID.gatewaySlotCount ? $0 : nil } }
         switch self {
         case .report(let sent):
             let count: Int = Int(UInt32(exactly: sent.clientCount) ?? 0)
             return .report(
-                Report(instance: word(sent.instance), name: word(sent.name), version: word(sent.version), slot: slot(sent.slot), clientCount: count))
+                Report(
+                    instance: word(sent.instance),
+                    name: word(sent.name),
+                    version: word(sent.version),
+                    slot: slot(sent.slot),
+                    clientCount: count
+                )
+            )
         case .standing(var standing):
             standing.trouble = standing.trouble.map(word)
             return .standing(standing)
         case .heartbeat(var heartbeat):
-            (heartbeat.slot, heartbeat.electionTimeoutMs) = (slot(heartbeat.slot), Int(UInt32(clamping: heartbeat.electionTimeoutMs)))
+            (heartbeat.slot, heartbeat.electionTimeoutMs) = (
+                slot(heartbeat.slot), Int(UInt32(clamping: heartbeat.electionTimeoutMs))
+            )
             return .heartbeat(heartbeat)
         case .members(let cluster, let addresses): return .members(cluster: word(cluster), addresses: addresses)
         case .features, .killed, .defaults, .kill, .renewedKey, .revoked: return self

@@ -4,7 +4,8 @@ package import MySQLProtocol
 package struct RelayedLogin: Equatable, Sendable {
     /// The name in the client's character set.
     package var user: [UInt8]
-    /// The seed of the salt that the client has answered. A gateway cannot choose the salt, so it cannot use an answer that it has overheard.
+    /// The seed of the salt that the client has answered. A gateway cannot choose the salt, so it cannot use an answer
+    /// that it has overheard.
     package var saltSeed: [UInt8]
     /// The client's `mysql_native_password` response. Nil if the client has begun with another plugin.
     package var answer: [UInt8]?

@@ -2,7 +2,8 @@ package import ClusterModel
 package import MySQLProtocol
 package import StatementGate
 
-/// The state that a slave's session has on the master, and the settings that any new connection of the session must replay.
+/// The state that a slave's session has on the master, and the settings that any new connection of the session must
+/// replay.
 package struct ForwardedState {
 
     var settings = SessionSettings()
@@ -28,8 +29,11 @@ package struct ForwardedState {
 
     /// Whether reads must go to the master too, because only the master has the session's state.
     var isPinnedToMaster: Bool { isLossUnreported || isAutocommitOff || !masterOnlyPins.isEmpty }
-    /// The state that exists on the master only. `.lastValues` is left out, because it affects only the statements that read those values.
-    var masterOnlyPins: PinReasons { pins.subtracting([.variables, .lastValues]).union(hasMasterOnlySettings ? .variables : []) }
+    /// The state that exists on the master only. `.lastValues` is left out, because it affects only the statements that
+    /// read those values.
+    var masterOnlyPins: PinReasons {
+        pins.subtracting([.variables, .lastValues]).union(hasMasterOnlySettings ? .variables : [])
+    }
     /// Whether closing the connection would lose state that cannot be replayed.
     var hasUnreplayableState: Bool { !masterOnlyPins.isEmpty && !(isAutocommitOff && masterOnlyPins == .autocommitOff) }
     /// Whether the master may have an insert ID, a sequence value or a GTID of this session.
@@ -71,7 +75,12 @@ package struct MasterSessionReport: Equatable {
         package var writes: TransactionWrites?
         package var partialEffects: PartialEffects?
 
-        package init(hasUncopiedVariables: Bool, lastInsertID: UInt64, settings: [SessionSetting], values: PinnedValues = PinnedValues()) {
+        package init(
+            hasUncopiedVariables: Bool,
+            lastInsertID: UInt64,
+            settings: [SessionSetting],
+            values: PinnedValues = PinnedValues()
+        ) {
             self.hasUncopiedVariables = hasUncopiedVariables
             self.lastInsertID = lastInsertID
             self.settings = settings

@@ -2,8 +2,8 @@ package import ClusterModel
 package import MySQLProtocol
 import StatementGate
 
-/// A slave session's side of the forwarding protocol. It sends the steps that open a session together and all others one at a time, and
-/// decides what a broken connection means for the statement in flight.
+/// A slave session's side of the forwarding protocol. It sends the steps that open a session together and all others
+/// one at a time, and decides what a broken connection means for the statement in flight.
 package struct ForwardingMachine {
     package enum Action {
         /// Get a connection to the master, then call `connected` or `connectionLost`.
@@ -88,21 +88,28 @@ package struct ForwardingMachine {
         var error: ReplyError? { if case .error(let error)? = replyEnd { error } else { nil } }
 
         /// The master could not store the write's ID, and has not run the write.
-        var isOutcomeIDRefused: Bool { options.outcomeID != nil && !options.isRepetition && error?.code == .node(.idGone) }
+        var isOutcomeIDRefused: Bool {
+            options.outcomeID != nil && !options.isRepetition && error?.code == .node(.idGone)
+        }
 
         /// The master could not store the ID with the COMMIT, and has not run the COMMIT.
         var isCommitIDRefused: Bool { options.commitID != nil && error?.code == .node(.idGone) }
 
         /// The master lost its database during a commit whose outcome can be looked up.
-        var isCommitInDoubt: Bool { (commitID ?? options.outcomeID) != nil && !options.isRepetition && error?.code == .node(.connectionLost) }
+        var isCommitInDoubt: Bool {
+            (commitID ?? options.outcomeID) != nil && !options.isRepetition && error?.code == .node(.connectionLost)
+        }
 
-        /// The master has not run the step, because its database is down. It will restart that, or give way to another master.
+        /// The master has not run the step, because its database is down. It will restart that, or give way to another
+        /// master.
         var isDatabaseDown: Bool { !hasRelayedReply && error?.code == .node(.databaseDown) }
 
-        /// Whether the reply is an error that the client must not see. After `notMaster` the statement is sent to the next master.
+        /// Whether the reply is an error that the client must not see. After `notMaster` the statement is sent to the
+        /// next master.
         var hidesError: Bool {
             guard !hasRelayedReply, case .error(let error)? = replyEnd else { return false }
-            return error.code == .node(.notMaster) || isDatabaseDown || isOutcomeIDRefused || isCommitIDRefused || isCommitInDoubt
+            return error.code == .node(.notMaster) || isDatabaseDown || isOutcomeIDRefused || isCommitIDRefused
+                || isCommitInDoubt
         }
     }
 
@@ -138,7 +145,8 @@ package struct ForwardingMachine {
     ///
     /// - Parameter isRecorded: whether the session's transaction is recorded for a replay.
     package func mayRepeatStatement(isRecorded: Bool) -> Bool {
-        guard !exchange.hasRelayedReply, isRequestInFlight, case .statement(let statement)? = exchange.steps.first else { return false }
+        guard !exchange.hasRelayedReply, isRequestInFlight, case .statement(let statement)? = exchange.steps.first
+        else { return false }
         return exchange.options.outcomeID != nil || isRecorded && !statement.classification.mayCommitTransaction
     }
 
@@ -151,11 +159,16 @@ package struct ForwardingMachine {
             return [.finish(.stateLost)]
         }
         var new: Exchange = Exchange(
-            steps: replayProgress.openingSteps(hasAccount: client.hasAccount), isStatement: true, isIdempotent: execution.isIdempotent,
-            commitID: execution.commitID, options: execution.options)
+            steps: replayProgress.openingSteps(hasAccount: client.hasAccount),
+            isStatement: true,
+            isIdempotent: execution.isIdempotent,
+            commitID: execution.commitID,
+            options: execution.options
+        )
         new.endsWithLogin = client.isOnGateway
         replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
-        if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition {
+        if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition
+        {
             new.commitID = id
             new.options.commitID = id
         } else if !execution.precedingSteps.isEmpty {
@@ -174,7 +187,9 @@ package struct ForwardingMachine {
 
     /// Opens the session's connection in order to check its login. It succeeds with the fields of the master's reply.
     package mutating func logIn(_ options: LoginOptions, database: [UInt8]?) -> [Action] {
-        var new: Exchange = Exchange(steps: replayProgress.openingSteps(hasAccount: true) + [.options(options, isDriver: true)])
+        var new: Exchange = Exchange(
+            steps: replayProgress.openingSteps(hasAccount: true) + [.options(options, isDriver: true)]
+        )
         if let database { new.steps.append(.database(database)) }
         new.loginFields = []
         return beginExchange(new)
@@ -185,7 +200,11 @@ package struct ForwardingMachine {
         guard let first = exchange.steps.first else { return [] }
         if connectionPhase == .open, first.isReplyRelayed { return [.sendInterrupt] }
         // Once the master has the transaction ID, the statement must follow, or the next one would get that ID.
-        if first.belongsToRequest { exchange.isInterrupted = true } else { exchange.steps.removeAll(where: \.belongsToRequest) }
+        if first.belongsToRequest {
+            exchange.isInterrupted = true
+        } else {
+            exchange.steps.removeAll(where: \.belongsToRequest)
+        }
         return []
     }
 
@@ -208,7 +227,8 @@ package struct ForwardingMachine {
             exchange.sentAheadCount -= 1
             return []
         }
-        let actions: [Action] = step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
+        let actions: [Action] =
+            step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
         if case .greeting = step { return actions }
         guard !exchange.options.isEmpty else { return actions }
         var options: RunOptions = exchange.options
@@ -230,10 +250,12 @@ package struct ForwardingMachine {
         exchange.options.pinnedValues != nil ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] : []
     }
 
-    /// Call this when the first step of a new session has been sent. The client's own request waits for the replies to all these steps.
+    /// Call this when the first step of a new session has been sent. The client's own request waits for the replies to
+    /// all these steps.
     private mutating func sendAhead() -> [Action] {
         guard masterLevel.reusesConnections else { return [] }
-        let steps: ArraySlice<ForwardingStep> = exchange.steps.dropFirst().prefix(ForwardingStep.sentAheadCountMax - 1).prefix(while: \.maySendAhead)
+        let steps: ArraySlice<ForwardingStep> = exchange.steps.dropFirst().prefix(ForwardingStep.sentAheadCountMax - 1)
+            .prefix(while: \.maySendAhead)
         exchange.sentAheadCount = steps.count
         return steps.flatMap { announcement + [.send($0)] }
     }
@@ -261,7 +283,9 @@ package struct ForwardingMachine {
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greetingAccepted(level: ForwardingLevel = .checkedReplay, term: MasterTerm? = nil) -> [Action]? {
+    package mutating func greetingAccepted(level: ForwardingLevel = .checkedReplay, term: MasterTerm? = nil)
+        -> [Action]?
+    {
         guard case .greeting? = exchange.steps.first else { return nil }
         if !exchange.isConnectionReused { adopt(level) }
         replayProgress.recordSuccess(.greeting)
@@ -292,7 +316,8 @@ package struct ForwardingMachine {
 
     package mutating func resultAnnounced(_ result: ResultEnd) { if !isIdle { announcedResult = result } }
 
-    /// Before a switchover, the master has turned the session's user variables into settings. No request causes this report.
+    /// Before a switchover, the master has turned the session's user variables into settings. No request causes this
+    /// report.
     package mutating func variablesCarried(_ report: MasterSessionReport) {
         guard let details = report.details, !details.hasUncopiedVariables else { return }
         recordMastersSettings(details.settings)
@@ -307,10 +332,13 @@ package struct ForwardingMachine {
         return hasCarriedVariables
     }
 
-    /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no reply came first.
+    /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no
+    /// reply came first.
     package mutating func sessionStateReported(_ report: MasterSessionReport) -> [Action]? {
         guard let step = exchange.steps.first, let end = exchange.replyEnd else { return nil }
-        if step.isReplyRelayed, exchange.hidesError, exchange.isCommitInDoubt { return connectionLost(reason: "the master lost its database") }
+        if step.isReplyRelayed, exchange.hidesError, exchange.isCommitInDoubt {
+            return connectionLost(reason: "the master lost its database")
+        }
         // The report is ignored, because it may lack state that the client still counts on.
         if exchange.isDatabaseDown { return abandonConnection(reason: "its database is down") }
         if exchange.hidesError, exchange.isOutcomeIDRefused {
@@ -325,7 +353,8 @@ package struct ForwardingMachine {
             return sendNextStep()
         }
         let pins = report.pins
-        // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
+        // An error from the master's node may mean that the session's database connection there was lost, although this
+        // connection is intact.
         if case .node? = exchange.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
         session.pins = pins
         session.lexicalMode = report.lexicalMode
@@ -339,21 +368,28 @@ package struct ForwardingMachine {
             session.hasMasterOnlySettings = false
         }
         if step.isReplyRelayed {
-            guard exchange.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
-            if case .result(_, let position?) = end { session.lastWritePosition = max(session.lastWritePosition, position) }
+            guard exchange.hasRelayedReply else {
+                return abandonConnection(reason: "the node there is no longer master")
+            }
+            if case .result(_, let position?) = end {
+                session.lastWritePosition = max(session.lastWritePosition, position)
+            }
             return finishExchange(Self.outcome(end))
         }
         exchange.steps.removeFirst()
         if case .commitID(let id) = step { return commitIDStored(id, error: exchange.error) }
         if let error = exchange.error {
-            // The steps that were sent ahead have run without this one, so their session must end. It has no other state yet.
+            // The steps that were sent ahead have run without this one, so their session must end. It has no other
+            // state yet.
             let endsSession: Bool = exchange.sentAheadCount > 0 || exchange.loginFields != nil
             let actions: [Action] = precedingStepRejected(step, error)
             guard endsSession, connectionPhase == .open else { return actions }
             resetConnectionState()
             return [.disconnect] + actions
         }
-        if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil { exchange.loginFields = fields }
+        if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil {
+            exchange.loginFields = fields
+        }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .checkNames = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(_, let began) = end, began != position {
@@ -389,29 +425,47 @@ package struct ForwardingMachine {
     private mutating func precedingStepRejected(_ step: ForwardingStep, _ error: ReplyError) -> [Action] {
         // A step that broke off with the master's database can be sent again, to whichever node is master then.
         let isRetryable =
-            error.code == .node(.notMaster) || error.code == .node(.connectionLost) && unrecordedLostPins.subtracting(.autocommitOff).isEmpty
+            error.code == .node(.notMaster)
+            || error.code == .node(.connectionLost) && unrecordedLostPins.subtracting(.autocommitOff).isEmpty
         switch isRetryable ? .greeting : step {
-        case .greeting, .identity, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor, .reset:
+        case .greeting, .identity, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor,
+            .reset:
             return abandonConnection(reason: "the master answered \(error.codeAndMessage)")
         case .login:
             resetConnectionState()
             if exchange.endsWithLogin, error.deniesLogin {
-                let message: String = "the new master refuses this session's login (\(error.messageText)); this was not run: connect again"
+                let message: String =
+                    """
+                    the new master refuses this session's login (\(error.messageText)); this was not run: connect again
+                    """
                 return [.disconnect] + finishExchange(.rejected(ReplyError(.connectionLost, message)))
             }
-            let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
-            return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
+            let denied = ReplyError(
+                .auth,
+                "the master does not let this account in (\(error.messageText)); this was not run"
+            )
+            return [.disconnect]
+                + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
         case .outcome, .checkNames, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
         case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
-        case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
+        case .database:
+            return finishExchange(
+                .rejected(error.addingContext("the master's answer to this session's USE; this was not run"))
+            )
         case .setting(let sql, let version):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
             guard error.isPermanent else {
-                return finishExchange(.rejected(error.addingContext("the master's answer to this session's \(text); this was not run")))
+                return finishExchange(
+                    .rejected(error.addingContext("the master's answer to this session's \(text); this was not run"))
+                )
             }
-            // The refused setting is dropped. Otherwise it would be replayed before every later statement and make each one fail.
+            // The refused setting is dropped. Otherwise it would be replayed before every later statement and make each
+            // one fail.
             session.settings.remove(version: version)
-            let note = "the master's answer to this session's \(text), which does not count there from now on; this was not run"
+            let note =
+                """
+                the master's answer to this session's \(text), which does not count there from now on; this was not run
+                """
             return finishExchange(.rejected(error.addingContext(note)))
         }
     }
@@ -426,30 +480,40 @@ package struct ForwardingMachine {
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         if current.hasRelayedReply, let end = current.replyEnd {
-            // The client has the whole reply, but the state that the request left is unknown, so a transaction counts as lost.
+            // The client has the whole reply, but the state that the request left is unknown, so a transaction counts
+            // as lost.
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
             if current.isStatement { session.isAutocommitOff = false }
             unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
-            if case .statement(let sent)? = current.steps.first, !sent.classification.leavesOnlyTransaction(succeeded: current.error == nil) {
+            if case .statement(let sent)? = current.steps.first,
+                !sent.classification.leavesOnlyTransaction(succeeded: current.error == nil)
+            {
                 unrecordedLostPins.insert(.unknownState)
             }
             session.isLossUnreported = mayHaveState
             return [.disconnect] + finishExchange(Self.outcome(end))
         }
         // Any other hidden error means that the statement did not run.
-        let didNotRun = !current.hasRelayedReply && !current.isCommitInDoubt && (current.replyEnd != nil || current.isIdempotent)
+        let didNotRun =
+            !current.hasRelayedReply && !current.isCommitInDoubt && (current.replyEnd != nil || current.isIdempotent)
         guard current.isStatement, !didNotRun else {
             mayHaveRunLostStatement = current.isStatement && current.replyEnd == nil
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         let wasAutocommitOff = session.isAutocommitOff
-        let lostOtherState = !session.masterOnlyPins.subtracting(wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction).isEmpty
+        let lostOtherState = !session.masterOnlyPins.subtracting(
+            wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction
+        ).isEmpty
         // With autocommit off, the statement may have begun a transaction.
         session.isAutocommitOff = false
         unrecordedLostPins = abandonState()
-        guard let id = current.commitID ?? current.options.outcomeID else { return [.disconnect] + finishExchange(.connectionLost) }
+        guard let id = current.commitID ?? current.options.outcomeID else {
+            return [.disconnect] + finishExchange(.connectionLost)
+        }
         session.isAutocommitOff = wasAutocommitOff
-        let write = current.commitID == nil ? LostWrite(result: announcedResult, hasReachedClient: current.hasRelayedReply) : nil
+        let write =
+            current.commitID == nil
+            ? LostWrite(result: announcedResult, hasReachedClient: current.hasRelayedReply) : nil
         return [.disconnect] + finishExchange(.commitInDoubt(id, lostOtherState: lostOtherState, autocommit: write))
     }
 
@@ -461,7 +525,8 @@ package struct ForwardingMachine {
         return [.disconnect, .closeIdleConnections, .connect]
     }
 
-    /// Closes the connection when no statement can have run. Lost state is reported to the current statement, or else to the next one.
+    /// Closes the connection when no statement can have run. Lost state is reported to the current statement, or else
+    /// to the next one.
     private mutating func abandonConnection(reason: String) -> [Action] {
         let hadState = session.isLossUnreported || session.hasUnreplayableState
         unrecordedLostPins = abandonState()
@@ -506,7 +571,8 @@ package struct ForwardingMachine {
         return unrecordedLostPins
     }
 
-    /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads still see its writes.
+    /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads
+    /// still see its writes.
     mutating func forgetSettings() {
         resetConnectionState()
         session.isAutocommitOff = false
@@ -544,7 +610,8 @@ package struct ForwardingMachine {
         session.isLossUnreported = lostOtherState
     }
 
-    /// Gives up the connection that has asked for the outcome, because it has a copy of the session from before that commit. The caller closes it.
+    /// Gives up the connection that has asked for the outcome, because it has a copy of the session from before that
+    /// commit. The caller closes it.
     mutating func commitRecovered(at position: Position, lostOtherState: Bool) {
         resetConnectionState()
         session.lastWritePosition = max(session.lastWritePosition, position)
@@ -566,29 +633,41 @@ package struct ForwardingMachine {
     }
 
     /// A local SET changed the lexical mode, which the master's side will have once it receives that setting.
-    mutating func lexicalModeChanged(to mode: LexicalMode) { if session.lexicalMode != nil { session.lexicalMode = mode } }
+    mutating func lexicalModeChanged(to mode: LexicalMode) {
+        if session.lexicalMode != nil { session.lexicalMode = mode }
+    }
 
-    /// Records the effects of a statement that ran on the master. Returns the details that the master reported with its reply.
+    /// Records the effects of a statement that ran on the master. Returns the details that the master reported with its
+    /// reply.
     ///
     /// - Parameter canCopySettings: whether the local connection can be replaced by one with new settings.
-    mutating func statementEnded(_ statement: Statement, succeeded: Bool, canCopySettings: Bool) -> MasterSessionReport.Details? {
+    mutating func statementEnded(_ statement: Statement, succeeded: Bool, canCopySettings: Bool) -> MasterSessionReport
+        .Details?
+    {
         let details = reportedDetails.take()
         // A plain statement that succeeds can change the session only through a trigger, and the report shows that.
-        if succeeded, statement.isPlain, let details, details.settings.isEmpty, !details.hasUncopiedVariables, details.partialEffects == nil {
+        if succeeded, statement.isPlain, let details, details.settings.isEmpty, !details.hasUncopiedVariables,
+            details.partialEffects == nil
+        {
             return details
         }
         let kind = statement.classification
         if let details {
             recordMastersSettings(details.settings)
-            if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings { session.hasMasterOnlySettings = true }
+            if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings {
+                session.hasMasterOnlySettings = true
+            }
         }
         if let effects = details?.partialEffects {
             session.lastWritePosition = max(session.lastWritePosition, effects.lastWrite)
-            if kind.database != nil, let database = effects.database { replayProgress.recordSuccess(.database(database)) }
+            if kind.database != nil, let database = effects.database {
+                replayProgress.recordSuccess(.database(database))
+            }
         }
         // Any statement of the request or of its routines may have switched autocommit, even if a later one has failed.
         if succeeded || details?.partialEffects != nil, kind.changesSettings || kind.mayRunProgram {
-            session.isAutocommitOff = session.pins.contains(.autocommitOff) && (details != nil || statement.setsOnlyAutocommit)
+            session.isAutocommitOff =
+                session.pins.contains(.autocommitOff) && (details != nil || statement.setsOnlyAutocommit)
             replayProgress.isAutocommitOff = session.isAutocommitOff
         }
         guard succeeded else {
@@ -596,8 +675,12 @@ package struct ForwardingMachine {
             return details
         }
         session.preparedStatements.recordPreparations(kind)
-        if let database = kind.database, details?.partialEffects == nil { replayProgress.recordSuccess(.database(database)) }
-        if details == nil, kind.changesSettings && !statement.setsOnlyAutocommit || kind.sessionFacts.contains(.setsUserVariable) {
+        if let database = kind.database, details?.partialEffects == nil {
+            replayProgress.recordSuccess(.database(database))
+        }
+        if details == nil,
+            kind.changesSettings && !statement.setsOnlyAutocommit || kind.sessionFacts.contains(.setsUserVariable)
+        {
             session.hasMasterOnlySettings = true
         }
         return details
@@ -606,5 +689,7 @@ package struct ForwardingMachine {
 
 extension ReplyError {
     /// ER_DBACCESS_DENIED_ERROR, ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED
-    fileprivate var deniesLogin: Bool { [.node(.auth), .database(1044), .database(1045), .database(1698), .database(4151)].contains(code) }
+    fileprivate var deniesLogin: Bool {
+        [.node(.auth), .database(1044), .database(1045), .database(1698), .database(4151)].contains(code)
+    }
 }

@@ -23,7 +23,8 @@ package enum ForwardingStep {
     case statement(Statement)
     case closeCursor(UInt32)
     case reset
-    /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not see the reply.
+    /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not
+    /// see the reply.
     case outcome(TransactionID, isForClient: Bool)
     /// Asks whether one of these identifiers leads to a non-transactional table.
     case checkNames(Set<String>)
@@ -36,12 +37,15 @@ package enum ForwardingStep {
     /// The master reads requests of at most 4096 bytes before a login.
     private static let sentAheadBytesMax: Int = 2048
 
-    /// Whether the step may be sent to a new session before the earlier steps are answered. Its effects end with that session.
+    /// Whether the step may be sent to a new session before the earlier steps are answered. Its effects end with that
+    /// session.
     var maySendAhead: Bool {
         switch self {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
-        case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome, .checkNames: false
+        case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome,
+            .checkNames:
+            false
         }
     }
 
@@ -50,8 +54,8 @@ package enum ForwardingStep {
         switch self {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
-        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID, .commitID, .beginSnapshot,
-            .checkNames, .reset:
+        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
+            .commitID, .beginSnapshot, .checkNames, .reset:
             false
         }
     }
@@ -60,8 +64,8 @@ package enum ForwardingStep {
     var belongsToRequest: Bool {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
-        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome,
-            .checkNames, .reset:
+        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement,
+            .closeCursor, .outcome, .checkNames, .reset:
             isReplyRelayed
         }
     }
@@ -77,14 +81,20 @@ struct ReplayProgress {
     private var isLinearizable = false
     var isAutocommitOff = false
 
-    func openingSteps(hasAccount: Bool) -> [ForwardingStep] { isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting] }
+    func openingSteps(hasAccount: Bool) -> [ForwardingStep] {
+        isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting]
+    }
 
     /// Appends the steps that the connection still needs, apart from the greeting and the login.
     func appendMissingSteps(
-        to steps: inout [ForwardingStep], _ client: ForwardingMachine.ClientSettings, _ session: borrowing ForwardedState,
+        to steps: inout [ForwardingStep],
+        _ client: ForwardingMachine.ClientSettings,
+        _ session: borrowing ForwardedState,
         _ consistency: ReadConsistency
     ) {
-        if client.options != options || client.isDriver != isDriver { steps.append(.options(client.options, isDriver: client.isDriver)) }
+        if client.options != options || client.isDriver != isDriver {
+            steps.append(.options(client.options, isDriver: client.isDriver))
+        }
         if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
         if session.settings.version > settingsVersion {
             steps += session.settings.statements(after: settingsVersion).map { .setting($0.sql, version: $0.version) }
@@ -113,7 +123,9 @@ struct ReplayProgress {
             settingsVersion = 0
             isLinearizable = false
             isAutocommitOff = false
-        case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome, .checkNames: break
+        case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome,
+            .checkNames:
+            break
         }
     }
 }

@@ -3,8 +3,8 @@ import StatementGate
 
 /// Tracks whether a driver's transaction has written to a non-transactional table, which no rollback undoes.
 ///
-/// The server's report can rule such writes out for the statements that have succeeded. It counts a sequence as such a table, so for all other
-/// statements the names in their texts must show what they may have reached.
+/// The server's report can rule such writes out for the statements that have succeeded. It counts a sequence as such a
+/// table, so for all other statements the names in their texts must show what they may have reached.
 struct LastingWrites {
     enum Verdict: Equatable {
         case none
@@ -31,9 +31,11 @@ struct LastingWrites {
     /// Adds a statement that may have run, and whose lasting writes the server has not ruled out.
     mutating func add(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode) {
         let kind: Classification = statement.classification
-        guard statement.form.executesStatement, kind.transactionVerb == nil, !statement.changesOnlySession else { return }
-        guard let own = SessionFunctions.identifiers(in: statement.sql, mode: mode), !kind.sessionFacts.contains(.executesPrepared),
-            names.count + own.count <= Self.namesMax,
+        guard statement.form.executesStatement, kind.transactionVerb == nil, !statement.changesOnlySession else {
+            return
+        }
+        guard let own = SessionFunctions.identifiers(in: statement.sql, mode: mode),
+            !kind.sessionFacts.contains(.executesPrepared), names.count + own.count <= Self.namesMax,
             // The system tables are not transactional.
             !kind.mayChangeData || state.local.database != SystemTables.databaseName && !own.contains("mysql")
         else { return arePossible = true }

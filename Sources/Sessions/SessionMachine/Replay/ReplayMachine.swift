@@ -4,8 +4,8 @@ package import StatementGate
 
 /// Records a driver's open transaction, and replays it if it is lost with its master.
 ///
-/// It acts as a client of `SessionMachine` that retries: it runs the recorded statements again, and accepts the result only if every reply is
-/// the one that the real client received.
+/// It acts as a client of `SessionMachine` that retries: it runs the recorded statements again, and accepts the result
+/// only if every reply is the one that the real client received.
 ///
 ///     idle ─► running ─► awaitingChange ─► replaying ─► running or idle
 ///       └────────── lost while idle ─────────►┘
@@ -36,7 +36,8 @@ package struct ReplayMachine {
         /// The transaction is lost. The session's next statement must get this error.
         case abandon(ReplyError)
         case recordResult(isCompleted: Bool)
-        /// After this time, ask the master whether one of the identifiers leads to a non-transactional table. Then call `namesChecked`.
+        /// After this time, ask the master whether one of the identifiers leads to a non-transactional table. Then call
+        /// `namesChecked`.
         case checkNames(Set<String>, afterMs: Int)
         case send(ReplyError)
         /// The session can take its next request.
@@ -80,11 +81,14 @@ package struct ReplayMachine {
     package var needsSummary: Bool { isRecording || chain.isBeginningAnother }
 
     /// Whether the transaction could be replayed if its master were replaced at this moment.
-    package var canSurviveSwitchover: Bool { record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable) }
+    package var canSurviveSwitchover: Bool {
+        record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable)
+    }
 
     private var isRequestRepeatable: Bool {
         guard let request, let kind = statement?.classification else { return false }
-        return request.form.isPreparation || !kind.mayCommitTransaction || kind.beginsTransaction && record?.mayHaveWritten == false
+        return request.form.isPreparation || !kind.mayCommitTransaction
+            || kind.beginsTransaction && record?.mayHaveWritten == false
     }
 
     // MARK: Recording
@@ -103,7 +107,12 @@ package struct ReplayMachine {
     }
 
     /// Begins a record if the statement may begin a transaction.
-    package mutating func classified(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode, _ node: NodeConditions) {
+    package mutating func classified(
+        _ statement: Statement,
+        _ state: borrowing SessionState,
+        mode: LexicalMode,
+        _ node: NodeConditions
+    ) {
         guard case .running = phase else { return }
         self.statement = statement
         lexicalMode = mode
@@ -112,7 +121,8 @@ package struct ReplayMachine {
         // After SET TRANSACTION alone, any other statement is a transaction of its own, which commits.
         if record?.hasBegun == false, !kind.beginsTransaction, !kind.setsOnlyNextTransaction { record = nil }
         if hasLastStatementFailed, state.isAutocommitOff { return }
-        guard record == nil, !hasClientID, node.replaysTransactions, kind.beginsTransaction || kind.setsOnlyNextTransaction || state.isAutocommitOff,
+        guard record == nil, !hasClientID, node.replaysTransactions,
+            kind.beginsTransaction || kind.setsOnlyNextTransaction || state.isAutocommitOff,
             let checkpoint = state.checkpoint(mode: mode)
         else { return }
         record = TransactionRecord(checkpoint, masterGeneration: node.masterGeneration)
@@ -128,13 +138,18 @@ package struct ReplayMachine {
 
     /// Returns nil if the reply is complete, and there is nothing else to do.
     package mutating func statementEnded(
-        _ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState, _ node: NodeConditions, nowMs: Int
+        _ reply: ReplySummary,
+        _ values: PinnedValues,
+        _ state: borrowing SessionState,
+        _ node: NodeConditions,
+        nowMs: Int
     ) -> [Action]? {
         switch phase {
         case .idle, .awaitingChange, .confirmingRollback: return nil
         case .replaying(let index):
             if reply.heldError != nil { return awaitChange(.replayFailed, node, nowMs: nowMs) }
-            let isSame: Bool = record?.entries[index].checksum.map { $0 == reply.checksum } ?? (isRecording && reply.error == nil)
+            let isSame: Bool =
+                record?.entries[index].checksum.map { $0 == reply.checksum } ?? (isRecording && reply.error == nil)
             guard isSame, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
             else { return fail() }
             record?.entryReplayed(index, in: state.term(node))
@@ -144,7 +159,9 @@ package struct ReplayMachine {
                 if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
                 if hasExecuted, let statement { lastingWrites.statementEnded(statement, state, mode: lexicalMode) }
                 extendRecord(reply, values, state, node)
-                if chain.isBeginningAnother, !isRecording, hasExecuted, reply.error == nil, !hasClientID, node.replaysTransactions {
+                if chain.isBeginningAnother, !isRecording, hasExecuted, reply.error == nil, !hasClientID,
+                    node.replaysTransactions
+                {
                     record = state.checkpoint(mode: lexicalMode, with: .transaction).map {
                         TransactionRecord(continuing: $0, masterGeneration: node.masterGeneration)
                     }
@@ -162,14 +179,20 @@ package struct ReplayMachine {
             // A transaction that has not written has nothing to commit.
             let commitsNothing: Bool = record?.mayHaveWritten == false && statement?.onlyCommits == true
             // A ROLLBACK needs the replay only if it begins another transaction with the same characteristics.
-            guard isRequestRepeatable || error.isRolledBack || commitsNothing, !state.isForwarded, let kind = statement?.classification,
-                kind.transactionVerb != .rollback(chain: false), record?.holdsNamedLocks != true
+            guard isRequestRepeatable || error.isRolledBack || commitsNothing, !state.isForwarded,
+                let kind = statement?.classification, kind.transactionVerb != .rollback(chain: false),
+                record?.holdsNamedLocks != true
             else { return giveUp(error) }
             return awaitChange(error, node, nowMs: nowMs)
         }
     }
 
-    private mutating func extendRecord(_ reply: ReplySummary, _ values: PinnedValues, _ state: borrowing SessionState, _ node: NodeConditions) {
+    private mutating func extendRecord(
+        _ reply: ReplySummary,
+        _ values: PinnedValues,
+        _ state: borrowing SessionState,
+        _ node: NodeConditions
+    ) {
         guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
         record?.holdsNamedLocks = state.mayHoldNamedLocks
@@ -188,9 +211,12 @@ package struct ReplayMachine {
 
     // MARK: Replaying
 
-    /// Begins a replay at once if an idle session's transaction is lost, before other transactions take its locks and its insert IDs.
+    /// Begins a replay at once if an idle session's transaction is lost, before other transactions take its locks and
+    /// its insert IDs.
     package mutating func masterChanged(isTransactionLost: Bool, _ node: NodeConditions) -> [Action] {
-        guard case .idle = phase, isTransactionLost, let record, record.masterGeneration != node.masterGeneration, !record.holdsNamedLocks else {
+        guard case .idle = phase, isTransactionLost, let record, record.masterGeneration != node.masterGeneration,
+            !record.holdsNamedLocks
+        else {
             return []
         }
         attemptCount = 0
@@ -218,7 +244,9 @@ package struct ReplayMachine {
     }
 
     private mutating func replay(from index: Int) -> [Action] {
-        guard let entries = record?.entries, index < entries.count else { return [.recordResult(isCompleted: true)] + resume(isRepetition: true) }
+        guard let entries = record?.entries, index < entries.count else {
+            return [.recordResult(isCompleted: true)] + resume(isRepetition: true)
+        }
         phase = .replaying(index: index)
         return [.replay(entries[index])]
     }
@@ -252,7 +280,9 @@ package struct ReplayMachine {
     /// - Parameter mayLast: whether a name leads to a non-transactional table, or nil if no master has answered.
     package mutating func namesChecked(mayLast: Bool?, _ node: NodeConditions, nowMs: Int) -> [Action] {
         guard case .confirmingRollback(let error, let names) = phase else { return [] }
-        if mayLast == nil, nowMs - (lostAtMs ?? 0) < node.masterWaitMs, !node.isStopping { return [.checkNames(names, afterMs: Self.pollIntervalMs)] }
+        if mayLast == nil, nowMs - (lostAtMs ?? 0) < node.masterWaitMs, !node.isStopping {
+            return [.checkNames(names, afterMs: Self.pollIntervalMs)]
+        }
         return send(mayLast == false ? error : .partlyRolledBack)
     }
 

@@ -27,19 +27,26 @@ package struct PinnedValues: Equatable, Sendable {
         var defaults: [String] = []
         if unixTimeMicroseconds != 0 {
             let fraction = String(unixTimeMicroseconds % 1_000_000 + 1_000_000).dropFirst()
-            // The server converts the value to a double and truncates it. The extra digit keeps it from losing a microsecond.
+            // The server converts the value to a double and truncates it. The extra digit keeps it from losing a
+            // microsecond.
             pins.append("timestamp=\(unixTimeMicroseconds / 1_000_000).\(fraction)4")
             defaults.append("timestamp=DEFAULT")
         }
         if randomSeed != 0 {
-            pins.append("rand_seed1=\(randomSeed % Self.randomModulus), rand_seed2=\(randomSeed / Self.randomModulus % Self.randomModulus)")
+            pins.append(
+                """
+                rand_seed1=\(randomSeed % Self.randomModulus), \
+                rand_seed2=\(randomSeed / Self.randomModulus % Self.randomModulus)
+                """
+            )
         }
         if insertID != 0 {
             pins.append("insert_id=\(insertID)")
             // A statement that gives its own ID leaves the value for the next one.
             defaults.append("insert_id=0")
         }
-        return defaults.isEmpty ? nil : ("SET SESSION " + pins.joined(separator: ", "), "SET SESSION " + defaults.joined(separator: ", "))
+        return defaults.isEmpty
+            ? nil : ("SET SESSION " + pins.joined(separator: ", "), "SET SESSION " + defaults.joined(separator: ", "))
     }
 }
 
@@ -47,11 +54,13 @@ package struct PinnedValues: Equatable, Sendable {
 package struct RunOptions: Equatable, Sendable {
     /// Set if the statement is a replay of one that has been answered.
     package var pinnedValues: PinnedValues?
-    /// Whether a former master may have run the statement without reporting what it wrote, so that it must not reach a lasting write.
+    /// Whether a former master may have run the statement without reporting what it wrote, so that it must not reach a
+    /// lasting write.
     package var isRepetition: Bool
     /// The ID to store with an autocommit write, by which its slave can find out whether it committed.
     package var outcomeID: TransactionID?
-    /// The ID to store with a COMMIT. A master that cannot do both in one step refuses the COMMIT with `ProtocolErrorCode.idGone`.
+    /// The ID to store with a COMMIT. A master that cannot do both in one step refuses the COMMIT with
+    /// `ProtocolErrorCode.idGone`.
     package var commitID: TransactionID?
     /// Whether the session last read on its slave, which can show a commit a moment before the master's database does.
     package var followsSlaveRead = false
@@ -59,7 +68,8 @@ package struct RunOptions: Equatable, Sendable {
     package var missingCounts: EarlierCounts = []
 
     package var isEmpty: Bool {
-        pinnedValues == nil && !isRepetition && outcomeID == nil && commitID == nil && !followsSlaveRead && missingCounts.isEmpty
+        pinnedValues == nil && !isRepetition && outcomeID == nil && commitID == nil && !followsSlaveRead
+            && missingCounts.isEmpty
     }
 
     package init(pinnedValues: PinnedValues? = nil, isRepetition: Bool = false, outcomeID: TransactionID? = nil) {

@@ -6,16 +6,19 @@ extension Statement {
     var onlyCommits: Bool {
         if case .commit? = classification.transactionVerb { return true }
         // A value in parentheses could call a function.
-        return classification.transactionVerb == .setAutocommit(true) && setsOnlyAutocommit && !sql.contains(UInt8(ascii: "("))
+        return classification.transactionVerb == .setAutocommit(true) && setsOnlyAutocommit
+            && !sql.contains(UInt8(ascii: "("))
     }
 }
 
 /// Recognizes a statement that ends one transaction and begins the next, such as `BEGIN` or `COMMIT AND CHAIN`.
 ///
-/// The new transaction inherits the characteristics of the former. It equals one from `START TRANSACTION` only if that had none of its own.
+/// The new transaction inherits the characteristics of the former. It equals one from `START TRANSACTION` only if that
+/// had none of its own.
 struct TransactionChain {
     private static let characteristicFacts: SessionFacts = [
-        .setsNextTransaction, .setsSessionVariable, .setsReadWriteMode, .setsSQLMode, .setsCharset, .callsRoutine, .executesPrepared, .takesSnapshot,
+        .setsNextTransaction, .setsSessionVariable, .setsReadWriteMode, .setsSQLMode, .setsCharset, .callsRoutine,
+        .executesPrepared, .takesSnapshot,
     ]
 
     private var mayHaveCharacteristics: Bool = false
@@ -28,7 +31,9 @@ struct TransactionChain {
         isBeginningAnother = false
         let kind: Classification = statement.classification
         guard statement.form.executesStatement else { return }
-        if !kind.sessionFacts.isDisjoint(with: Self.characteristicFacts) || kind.classes.contains(.opaque) { mayHaveCharacteristics = true }
+        if !kind.sessionFacts.isDisjoint(with: Self.characteristicFacts) || kind.classes.contains(.opaque) {
+            mayHaveCharacteristics = true
+        }
         guard !mayHaveCharacteristics, kind.classes.contains(.transaction) else { return }
         guard !kind.hasCompoundStatement else { return mayHaveCharacteristics = true }
         switch kind.transactionVerb {

@@ -39,12 +39,14 @@ package struct TransactionRecord {
     var masterGeneration: Int
     /// The session's LAST_INSERT_ID() after the last recorded statement.
     var lastInsertID: UInt64
-    /// Whether the client relies on a named lock. Another client may get that lock before a replay does, so none may begin.
+    /// Whether the client relies on a named lock. Another client may get that lock before a replay does, so none may
+    /// begin.
     var holdsNamedLocks: Bool = false
     private(set) var entries: [Entry] = []
     /// It is false only if the server has reported that the transaction wrote nothing.
     private(set) var mayHaveWritten: Bool = false
-    /// Whether an entry runs at the time of the replay. The later ones must do so too, or the session's clock would go backwards.
+    /// Whether an entry runs at the time of the replay. The later ones must do so too, or the session's clock would go
+    /// backwards.
     private var mayUseReplayTime: Bool = false
     private var hasBeginStatement = false
     private var byteCount = 0
@@ -58,7 +60,15 @@ package struct TransactionRecord {
     /// The record of a transaction that the client has begun together with the end of another.
     init(continuing checkpoint: SessionCheckpoint, masterGeneration: Int) {
         self.init(checkpoint, masterGeneration: masterGeneration)
-        entries = [Entry(sql: Array("START TRANSACTION".utf8), form: .text, values: PinnedValues(), checksum: nil, isConfirmed: true)]
+        entries = [
+            Entry(
+                sql: Array("START TRANSACTION".utf8),
+                form: .text,
+                values: PinnedValues(),
+                checksum: nil,
+                isConfirmed: true
+            )
+        ]
         hasBeginStatement = true
     }
 
@@ -72,7 +82,9 @@ package struct TransactionRecord {
     /// Whether the next statement runs inside the transaction instead of under autocommit.
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
 
-    mutating func entryReplayed(_ index: Int, in term: MasterTerm?) { if entries[index].values.insertID != 0 { entries[index].values.term = term } }
+    mutating func entryReplayed(_ index: Int, in term: MasterTerm?) {
+        if entries[index].values.insertID != 0 { entries[index].values.term = term }
+    }
 
     private static func ignoresTime(_ request: ReplayMachine.Request, _ kind: Classification) -> Bool {
         if kind.transactionVerb != nil { return true }
@@ -80,9 +92,12 @@ package struct TransactionRecord {
         return statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount
     }
 
-    /// Whether the reply would differ if a replay did not get a lock that the first run got. The replay would otherwise go on without it.
+    /// Whether the reply would differ if a replay did not get a lock that the first run got. The replay would otherwise
+    /// go on without it.
     private func showsAcquisitions(_ sql: [UInt8], _ kind: Classification) -> Bool {
-        if case .acquire(_, let reply)? = PlainLockCall(sql, kind, mode: checkpoint.lexicalMode) { return reply != .nothing }
+        if case .acquire(_, let reply)? = PlainLockCall(sql, kind, mode: checkpoint.lexicalMode) {
+            return reply != .nothing
+        }
         return SessionFunctions.identifiers(in: sql, mode: checkpoint.lexicalMode)?.contains("get_lock") == false
     }
 
@@ -90,11 +105,15 @@ package struct TransactionRecord {
     ///
     /// - Parameter writes: the server's report on the transaction after the statement.
     mutating func append(
-        _ request: ReplayMachine.Request, _ kind: Classification, _ reply: ReplySummary, _ values: PinnedValues, _ writes: TransactionWrites
+        _ request: ReplayMachine.Request,
+        _ kind: Classification,
+        _ reply: ReplySummary,
+        _ values: PinnedValues,
+        _ writes: TransactionWrites
     ) -> Bool {
         // A BEGIN commits whatever came before it.
-        guard kind.isRecordable, !(kind.beginsTransaction && mayHaveWritten), !writes.contains(.nonTransactional), !reply.isIncomplete,
-            reply.error?.endsOnlyStatement != false
+        guard kind.isRecordable, !(kind.beginsTransaction && mayHaveWritten), !writes.contains(.nonTransactional),
+            !reply.isIncomplete, reply.error?.endsOnlyStatement != false
         else { return false }
         if kind.sessionFacts.contains(.advisoryLock), !showsAcquisitions(request.sql, kind) { return false }
         byteCount += request.sql.count + Self.entryOverheadBytes
@@ -102,7 +121,8 @@ package struct TransactionRecord {
         mayHaveWritten = !writes.isEmpty
         hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.error == nil
         var values: PinnedValues = values
-        // The server reads its clock for each part of a compound statement, and one pin would give them all the same instant.
+        // The server reads its clock for each part of a compound statement, and one pin would give them all the same
+        // instant.
         if mayUseReplayTime || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
         if values.unixTimeMicroseconds == 0, !Self.ignoresTime(request, kind) { mayUseReplayTime = true }
         if entries.isEmpty { entries.reserveCapacity(Self.initialEntryCount) }
@@ -118,9 +138,9 @@ package struct TransactionRecord {
 }
 
 extension ReplyError {
-    /// Whether the error follows from the statement and the data alone, and leaves the transaction open. These are the SQLSTATE classes for
-    /// cardinality, data, constraints, syntax, views and SIGNAL, and ER_NO_DEFAULT_FOR_FIELD, ER_TRUNCATED_WRONG_VALUE_FOR_FIELD and
-    /// WARN_DATA_TRUNCATED.
+    /// Whether the error follows from the statement and the data alone, and leaves the transaction open. These are the
+    /// SQLSTATE classes for cardinality, data, constraints, syntax, views and SIGNAL, and ER_NO_DEFAULT_FOR_FIELD,
+    /// ER_TRUNCATED_WRONG_VALUE_FOR_FIELD and WARN_DATA_TRUNCATED.
     fileprivate var endsOnlyStatement: Bool {
         guard case .database(let number) = code else { return false }
         return ["21", "22", "23", "42", "44", "45"].contains(sqlState.prefix(2)) || [1364, 1366, 1265].contains(number)
@@ -128,26 +148,31 @@ extension ReplyError {
 }
 
 extension Classification {
-    private static let recordableClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
+    private static let recordableClasses: StatementClasses = [
+        StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write),
+    ]
     /// A statement with only these facts leaves nothing in the session that a second run would not leave too.
     private static let recordableFacts: SessionFacts = [
-        .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID, .readsDiagnostics, .countsFoundRows,
-        .readsUserVariable, .advancesSequence, .readsLastSequenceValue, .setsForStatement, .listsVariables, .readsNamedLocks,
-        .advisoryLock,
+        .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID,
+        .readsDiagnostics, .countsFoundRows, .readsUserVariable, .advancesSequence, .readsLastSequenceValue,
+        .setsForStatement, .listsVariables, .readsNamedLocks, .advisoryLock,
     ]
 
     var beginsTransaction: Bool { if case .begin? = transactionVerb { true } else { false } }
     var setsOnlyNextTransaction: Bool { sessionFacts.contains(.setsNextTransaction) && assignments.names.isEmpty }
 
-    /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing without saying so.
+    /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing
+    /// without saying so.
     func leavesOnlyTransaction(succeeded: Bool) -> Bool {
         if endsTransaction || beginsTransaction { return succeeded || rollsBack }
         // Only the master's report shows the new LAST_INSERT_ID().
         let mayInsert: Bool = classes.contains(.write) && (rowChange == nil || rowChange == .insert)
-        return isRecordable && !mayCommitTransaction && !mayInsert && sessionFacts.isDisjoint(with: [.advisoryLock, .setsLastInsertID])
+        return isRecordable && !mayCommitTransaction && !mayInsert
+            && sessionFacts.isDisjoint(with: [.advisoryLock, .setsLastInsertID])
     }
 
-    /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names a moment.
+    /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names
+    /// a moment.
     fileprivate var isRecordable: Bool {
         if setsOnlyNextTransaction { return !mayCommitTransaction }
         switch transactionVerb {

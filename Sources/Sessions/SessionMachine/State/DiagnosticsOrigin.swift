@@ -1,6 +1,7 @@
 import StatementGate
 
-/// The connections that hold the counts and conditions of a session's earlier statements. Any other connection would give wrong ones.
+/// The connections that hold the counts and conditions of a session's earlier statements. Any other connection would
+/// give wrong ones.
 struct DiagnosticsOrigin {
     /// The number changes whenever the session loses its connection on that side.
     enum Place: Equatable {
@@ -21,7 +22,12 @@ struct DiagnosticsOrigin {
     var isOverwritten: Bool = false
 
     /// - Parameter usedTable: is false if the text does not show that.
-    mutating func statementRan(at place: Place, setsFoundRows: Bool, hadConditions: Bool, usedTable: @autoclosure () -> Bool) {
+    mutating func statementRan(
+        at place: Place,
+        setsFoundRows: Bool,
+        hadConditions: Bool,
+        usedTable: @autoclosure () -> Bool
+    ) {
         let place: Place = isOverwritten ? .nowhere : place
         lastStatement = place
         if setsFoundRows || isOverwritten { lastQuery = place }
@@ -43,7 +49,8 @@ struct DiagnosticsOrigin {
 
     /// - Parameters:
     ///   - place: the connection that would answer.
-    ///   - hadConditions: whether the last reply was an error or had warnings. Without conditions, every connection gives the same answer.
+    ///   - hadConditions: whether the last reply was an error or had warnings. Without conditions, every connection
+    ///     gives the same answer.
     func missingCounts(at place: Place, hadConditions: Bool) -> EarlierCounts {
         func isElsewhere(_ origin: Place?) -> Bool { origin != nil && origin != place }
         var missing: EarlierCounts = []

@@ -15,7 +15,8 @@ package enum LockReply: Sendable {
     }
 }
 
-/// The named locks and temporary tables that a connection may hold. It overestimates, so a connection is released only if it has none.
+/// The named locks and temporary tables that a connection may hold. It overestimates, so a connection is released only
+/// if it has none.
 struct HeldResources {
     private static let countMax = 1000
 
@@ -27,7 +28,8 @@ struct HeldResources {
     var mayHoldLocks: Bool { locks?.isEmpty != true }
     var mayHaveTemporaryTables: Bool { temporaryTables?.isEmpty != true }
 
-    /// - Parameter reply: nil if the statement has failed, or has returned no row, as with a cursor. It may then have run or not.
+    /// - Parameter reply: nil if the statement has failed, or has returned no row, as with a cursor. It may then have
+    ///   run or not.
     mutating func record(_ use: NamedLockUse, reply: LockReply?) {
         switch use {
         case .acquire(let name, let returnsResult): if !returnsResult || reply != .zeroOrNull { locks?.append(name) }

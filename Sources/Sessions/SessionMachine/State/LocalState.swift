@@ -11,7 +11,8 @@ package struct LocalState {
         fileprivate var hasWritten = false
         /// With autocommit off, a savepoint exists before the server reports a transaction.
         fileprivate var hasEarlySavepoint: Bool = false
-        /// Once the server has rolled an XA transaction back, it reports no transaction, but refuses all work until `XA ROLLBACK`.
+        /// Once the server has rolled an XA transaction back, it reports no transaction, but refuses all work until
+        /// `XA ROLLBACK`.
         fileprivate var mayHaveAbortedXA: Bool = false
         fileprivate var transactionWrites: TransactionWrites = []
         fileprivate var resources = HeldResources()
@@ -32,18 +33,24 @@ package struct LocalState {
         ([.setsSessionVariable, .setsUserVariable], .variables),
         // A procedure may assign any user variable.
         ([.assignsUserVariable, .callsRoutine], .assignedVariables),
-        (.temporaryTable, .temporaryTables), (.preparesStatement, .preparedStatements), (.locksTables, .tableLocks), (.advisoryLock, .advisoryLocks),
-        (.setsNextTransaction, .nextTransaction), (.opensHandler, .openHandlers), (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
-        // Sequence values and `@@last_gtid` cannot be copied to another connection, and a client that read one will read it again.
+        (.temporaryTable, .temporaryTables), (.preparesStatement, .preparedStatements), (.locksTables, .tableLocks),
+        (.advisoryLock, .advisoryLocks), (.setsNextTransaction, .nextTransaction), (.opensHandler, .openHandlers),
+        (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
+        // Sequence values and `@@last_gtid` cannot be copied to another connection, and a client that read one will
+        // read it again.
         ([.advancesSequence, .readsLastGTID], .lastValues),
     ]
     private static let pinsRemovedByFact: [(SessionFacts, PinReasons)] = [
         (.unlocksTables, .tableLocks), (.endsBackup, .backupStage), (.unlocksForBackup, .backupLock),
     ]
-    private static let readAndWriteClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
+    private static let readAndWriteClasses: StatementClasses = [
+        StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write),
+    ]
 
     /// These facts explain a change of session state that the server reports.
-    private static let factsChangingSession: SessionFacts = [.temporaryTable, .preparesStatement, .deallocatesStatement, .opensHandler]
+    private static let factsChangingSession: SessionFacts = [
+        .temporaryTable, .preparesStatement, .deallocatesStatement, .opensHandler,
+    ]
 
     /// ER_LOCK_DEADLOCK, and ER_LOCK_WAIT_TIMEOUT, which ends the transaction under `innodb_rollback_on_timeout`.
     private static let abortingErrorNumbers: Set<UInt32> = [1213, 1205]
@@ -55,9 +62,11 @@ package struct LocalState {
     private var connection = ConnectionState()
     package private(set) var transactionIDStatus = TransactionIDStatus.intact
     package private(set) var preparedStatements = PreparedStatements()
-    /// The SET statements that the session's next connection must run first. Nil unless the session gave up a connection with settings.
+    /// The SET statements that the session's next connection must run first. Nil unless the session gave up a
+    /// connection with settings.
     package private(set) var settingsToReplay: [[UInt8]]?
-    /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current connection.
+    /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current
+    /// connection.
     package private(set) var isBoundToLogin = false
     package private(set) var hasRunStatement = false
     /// The name as the server reports it, which is in UTF-8 whatever the client's character set is.
@@ -79,7 +88,8 @@ package struct LocalState {
     private var hasUncopyableSettings: Bool = false
     private var hasSetUserVariables: Bool = false
     private var wasLastStatementWrite = false
-    /// Whether the last request had a SET TRANSACTION. A commit in the same request may have preceded it, so the pin stays.
+    /// Whether the last request had a SET TRANSACTION. A commit in the same request may have preceded it, so the pin
+    /// stays.
     private var didLastRequestSetNextTransaction: Bool = false
     /// The session state that was lost with a connection, until the loss is reported.
     private var unreportedLostPins: PinReasons = []
@@ -95,7 +105,9 @@ package struct LocalState {
     var transactionFeatures: TransactionFeatures { connection.transactionFeatures }
     var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOffSQL) ?? false }
     /// Whether the session is pinned to its connection only by settings that can be replayed on another.
-    var isPinnedOnlyBySettings: Bool { !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings }
+    var isPinnedOnlyBySettings: Bool {
+        !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings
+    }
     /// Whether user variables are the only state that keeps the session from moving to another connection.
     var isPinnedOnlyByUserVariables: Bool {
         (hasSetUserVariables || pins.contains(.assignedVariables)) && !hasUncopyableSettings
@@ -115,7 +127,9 @@ package struct LocalState {
         if kind.endsTransaction { connection.pins.remove(.nextTransaction) }
         if kind.endsTransaction || kind.mayCommitTransaction { connection.hasEarlySavepoint = false }
         if kind.transactionVerb == .savepoint { connection.hasEarlySavepoint = true }
-        if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) { connection.pins.insert(.variables) }
+        if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) {
+            connection.pins.insert(.variables)
+        }
         if facts.contains(.callsRoutine) || kind.classes.contains(.opaque) { preparedStatements.routineWasCalled() }
         guard !facts.isEmpty else { return }
 
@@ -128,36 +142,52 @@ package struct LocalState {
     /// Call after `recordExecution`.
     ///
     /// - Parameter changedSession: whether the server reported a change of session state.
-    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool, identifiers: () -> Set<String>? = { nil }) {
-        // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
+    package mutating func recordSuccess(
+        _ kind: Classification,
+        changedSession: Bool,
+        identifiers: () -> Set<String>? = { nil }
+    ) {
+        // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its
+        // variables.
         let isHiddenChange =
-            changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && kind.sessionFacts.isDisjoint(with: Self.factsChangingSession)
+            changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses)
+            && kind.sessionFacts.isDisjoint(with: Self.factsChangingSession)
         if isHiddenChange, !kind.sessionFacts.contains(.setsForStatement) { connection.pins.insert(.assignedVariables) }
         if changedSession, kind.mayChangeData { recordRoutineSource(kind, identifiers) }
         preparedStatements.recordPreparations(kind)
-        if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty { connection.pins.remove(.preparedStatements) }
+        if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty {
+            connection.pins.remove(.preparedStatements)
+        }
     }
 
     private mutating func recordRoutineSource(_ kind: Classification, _ identifiers: () -> Set<String>?) {
-        guard let known = routineSources, known.count < Self.routineSourcesMax, !kind.sessionFacts.contains(.executesPrepared),
-            let names = identifiers()
+        guard let known = routineSources, known.count < Self.routineSourcesMax,
+            !kind.sessionFacts.contains(.executesPrepared), let names = identifiers()
         else { return routineSources = nil }
         routineSources = known.union(names).union([""])
     }
 
-    /// Notes a success that is impossible in an aborted XA transaction. `XA RECOVER`, which has a result set, is possible there.
+    /// Notes a success that is impossible in an aborted XA transaction. `XA RECOVER`, which has a result set, is
+    /// possible there.
     package mutating func recordProgress(_ kind: Classification, hasGTID: Bool, hasResultSet: Bool) {
         guard connection.mayHaveAbortedXA else { return }
         let isXAStep: Bool = kind.transactionVerb == .xa && !hasResultSet
         if isXAStep || hasGTID || kind.endsTransaction { connection.mayHaveAbortedXA = false }
     }
 
-    /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
+    /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse
+    /// (error 1064).
     package mutating func recordFailure(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
         preparedStatements.recordFailure(kind)
-        if kind.transactionVerb == .xa, Self.xaRolledBackErrorNumbers.contains(errorNumber) { connection.mayHaveAbortedXA = false }
-        if transactionFeatures.contains(.xa), Self.abortingErrorNumbers.contains(errorNumber) { connection.mayHaveAbortedXA = true }
-        if kind.sessionFacts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
+        if kind.transactionVerb == .xa, Self.xaRolledBackErrorNumbers.contains(errorNumber) {
+            connection.mayHaveAbortedXA = false
+        }
+        if transactionFeatures.contains(.xa), Self.abortingErrorNumbers.contains(errorNumber) {
+            connection.mayHaveAbortedXA = true
+        }
+        if kind.sessionFacts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) {
+            tableLocksReleased()
+        }
     }
 
     /// Follows `recordExecution`, and removes the pin when the last lock is released.
@@ -183,7 +213,8 @@ package struct LocalState {
     package mutating func routineSetVariables() { connection.pins.insert(.variables) }
     package mutating func takeSavedFoundRows() -> UInt64 { exchange(&savedFoundRows, with: 0) }
 
-    /// The statement has reached a function, a trigger or a view that may leave a user variable, a lock or a temporary table.
+    /// The statement has reached a function, a trigger or a view that may leave a user variable, a lock or a temporary
+    /// table.
     package mutating func recordHiddenState(_ kind: Classification, identifiers: () -> Set<String>?) {
         connection.pins.insert(.assignedVariables)
         recordRoutineSource(kind, identifiers)
@@ -196,14 +227,21 @@ package struct LocalState {
     }
 
     /// A transaction, or a write under autocommit, has used the characteristics of SET TRANSACTION.
-    package mutating func nextTransactionEnded() { if !didLastRequestSetNextTransaction { connection.pins.remove(.nextTransaction) } }
+    package mutating func nextTransactionEnded() {
+        if !didLastRequestSetNextTransaction { connection.pins.remove(.nextTransaction) }
+    }
 
     package mutating func tableLocksReleased() { connection.pins.remove(.tableLocks) }
 
     package mutating func statementEnded() { hasRunStatement = true }
 
     /// Updates the pins from the connection's status after a statement.
-    package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
+    package mutating func recordServerStatus(
+        inTransaction: Bool,
+        autocommit: Bool,
+        hasCursors: Bool,
+        writes: TransactionWrites
+    ) {
         if inTransaction || autocommit { connection.hasEarlySavepoint = false }
         let inTransaction = inTransaction || connection.hasEarlySavepoint || connection.mayHaveAbortedXA
         if self.inTransaction, !inTransaction { nextTransactionEnded() }
@@ -219,8 +257,12 @@ package struct LocalState {
     // MARK: Transaction IDs
 
     package mutating func markTransactionIDBroken(_ error: ReplyError) { transactionIDStatus = .broken(error) }
-    package mutating func markTransactionIDInDoubt(_ id: TransactionID) { if transactionIDStatus == .intact { transactionIDStatus = .inDoubt(id) } }
-    package mutating func clearTransactionIDDoubt() { if case .inDoubt = transactionIDStatus { transactionIDStatus = .intact } }
+    package mutating func markTransactionIDInDoubt(_ id: TransactionID) {
+        if transactionIDStatus == .intact { transactionIDStatus = .inDoubt(id) }
+    }
+    package mutating func clearTransactionIDDoubt() {
+        if case .inDoubt = transactionIDStatus { transactionIDStatus = .intact }
+    }
     mutating func brokenTransactionEnded() { if case .broken = transactionIDStatus { transactionIDStatus = .intact } }
 
     // MARK: Settings
@@ -235,7 +277,8 @@ package struct LocalState {
         routineSources = []
     }
 
-    /// The session has moved to another connection, or a query of the node's own has overwritten its warnings and counts.
+    /// The session has moved to another connection, or a query of the node's own has overwritten its warnings and
+    /// counts.
     package mutating func diagnosticsLost() { diagnosticsLossCount += 1 }
 
     /// Drops the pin for sequence values, because their use fails once they are lost.
@@ -248,7 +291,8 @@ package struct LocalState {
     mutating func autocommitSwitchedOff() { connection.pins.insert(.autocommitOff) }
     mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOffSQL } }
 
-    /// Records that the session gave up its connection, if it had one, without losing state: the next connection replays `settings`.
+    /// Records that the session gave up its connection, if it had one, without losing state: the next connection
+    /// replays `settings`.
     mutating func recordSuspension(replaying settings: [[UInt8]], hadConnection: Bool) {
         if hadConnection {
             connectionLost()

@@ -1,4 +1,5 @@
-/// The kinds of state that a session keeps in a database connection. Only settings can be given to another connection as they are.
+/// The kinds of state that a session keeps in a database connection. Only settings can be given to another connection
+/// as they are.
 ///
 /// The raw values are part of the forwarding protocol.
 @usableFromInline package struct PinReasons: OptionSet, Hashable, Sendable {
@@ -27,11 +28,13 @@
     /// SET TRANSACTION has set the characteristics of a transaction that has not ended yet.
     package static let nextTransaction = PinReasons(rawValue: 32768)
 
-    /// It stands for lost state of any kind that a client cannot restore by repeating its transaction. All 16 bits are taken, so it is an alias.
+    /// It stands for lost state of any kind that a client cannot restore by repeating its transaction. All 16 bits are
+    /// taken, so it is an alias.
     static let unknownState: PinReasons = .variables
 
     /// With autocommit off, any statement begins a transaction.
     var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }
-    /// `.assignedVariables` counts too, because it is set after a procedure call, and a procedure may create a temporary table.
+    /// `.assignedVariables` counts too, because it is set after a procedure call, and a procedure may create a
+    /// temporary table.
     package var mayHaveTemporaryTables: Bool { !isDisjoint(with: [.temporaryTables, .assignedVariables]) }
 }

@@ -1,4 +1,5 @@
-/// The whereabouts of a session's `LASTVAL()` values. They exist only in the database connection that drew them, and cannot be copied.
+/// The whereabouts of a session's `LASTVAL()` values. They exist only in the database connection that drew them, and
+/// cannot be copied.
 ///
 /// A statement that reaches a sequence need not draw a value, so this type overestimates.
 package struct SequenceValues {

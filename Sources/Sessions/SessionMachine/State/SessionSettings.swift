@@ -2,8 +2,14 @@ import StatementGate
 
 /// A constant SET statement that gives some session variables their values on any connection.
 package struct SessionSetting: Equatable, Sendable {
-    package static let readOnly = SessionSetting([VariableAssignments.accessMode], Array("SET SESSION TRANSACTION READ ONLY".utf8))
-    package static let readWrite = SessionSetting([VariableAssignments.accessMode], Array("SET SESSION TRANSACTION READ WRITE".utf8))
+    package static let readOnly = SessionSetting(
+        [VariableAssignments.accessMode],
+        Array("SET SESSION TRANSACTION READ ONLY".utf8)
+    )
+    package static let readWrite = SessionSetting(
+        [VariableAssignments.accessMode],
+        Array("SET SESSION TRANSACTION READ WRITE".utf8)
+    )
 
     /// The `variables` of the setting that assigns all user variables.
     package static let userVariables: Set<String> = ["@"]
@@ -34,14 +40,17 @@ struct SessionSettings: Equatable {
 
     var statements: [[UInt8]] { statements(after: 0).map(\.sql) }
     var hasRoom: Bool { entries.count < Self.countMax }
-    var setsTimestamp: Bool { entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty } }
+    var setsTimestamp: Bool {
+        entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty }
+    }
     var role: SessionSetting? { entries.last { $0.setting.variables == ["role"] }?.setting }
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.
     var choosesRepeatableRead: Bool {
         let isolation = entries.last { $0.setting.variables.contains(VariableAssignments.isolation) }
-        return isolation.map { String(decoding: $0.setting.sql, as: UTF8.self).uppercased().contains("REPEATABLE") } ?? false
+        return isolation.map { String(decoding: $0.setting.sql, as: UTF8.self).uppercased().contains("REPEATABLE") }
+            ?? false
     }
 
     func statements(after version: Int) -> [(version: Int, sql: [UInt8])] {
@@ -58,8 +67,12 @@ struct SessionSettings: Equatable {
 
     /// Reads the number that a constant SET gives to `wait_timeout`. The server raises 0 to 1.
     private static func waitTimeoutSeconds(in sql: [UInt8]) -> Int? {
-        let words = String(decoding: sql, as: UTF8.self).lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }
-        return words.lastIndex(of: "wait_timeout").flatMap { words[$0...].dropFirst().first }.flatMap { Int($0) }.map { max(1, $0) }
+        let words = String(decoding: sql, as: UTF8.self).lowercased().split {
+            !$0.isLetter && !$0.isNumber && $0 != "_"
+        }
+        return words.lastIndex(of: "wait_timeout").flatMap { words[$0...].dropFirst().first }.flatMap { Int($0) }.map {
+            max(1, $0)
+        }
     }
 
     mutating func remove(version: Int) { entries.removeAll { $0.version == version } }

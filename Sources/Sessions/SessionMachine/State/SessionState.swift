@@ -2,9 +2,11 @@ package import ClusterModel
 package import MySQLProtocol
 package import StatementGate
 
-/// The state that a session keeps between statements: in the local database, on the master, and about state that it has lost.
+/// The state that a session keeps between statements: in the local database, on the master, and about state that it has
+/// lost.
 ///
-/// When the node's role changes, settings move between the local database and the master. State that cannot move is recorded as lost.
+/// When the node's role changes, settings move between the local database and the master. State that cannot move is
+/// recorded as lost.
 package struct SessionState {
     /// A change to the session's connections that follows from a change of state.
     package enum ConnectionAdjustment: Equatable {
@@ -19,7 +21,8 @@ package struct SessionState {
         case expectLexicalMode(LexicalMode)
     }
 
-    /// Where a slave runs START TRANSACTION WITH CONSISTENT SNAPSHOT, which does not say whether the transaction will write.
+    /// Where a slave runs START TRANSACTION WITH CONSISTENT SNAPSHOT, which does not say whether the transaction will
+    /// write.
     enum SnapshotPlacement: Equatable {
         case undecided
         /// The open local transaction is such a snapshot.
@@ -40,9 +43,11 @@ package struct SessionState {
     // These two are derived from `loginOptions`, and cached because every statement needs them.
     package private(set) var loginLexicalMode: LexicalMode?
     package private(set) var loginCharset: ClientCharset?
-    /// Whether the client uses MariaDB's protocol. Such a client must see no difference between the node and a database server.
+    /// Whether the client uses MariaDB's protocol. Such a client must see no difference between the node and a database
+    /// server.
     package private(set) var isDriverClient = false
-    /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and replays settings.
+    /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and
+    /// replays settings.
     package private(set) var isForwarded = false
     /// Whether the driver has enabled multi-statement requests.
     package internal(set) var allowsMultipleStatements = true
@@ -51,7 +56,8 @@ package struct SessionState {
     package internal(set) var isBoundToMaster = false
     /// Whether the session's transaction waits for the current switchover, after which it is replayed.
     package internal(set) var isHeldForSwitchover = false
-    /// Whether the current switchover no longer lets the holder of a named lock begin writes, with which it could finish its work.
+    /// Whether the current switchover no longer lets the holder of a named lock begin writes, with which it could
+    /// finish its work.
     package internal(set) var isLockGraceOver: Bool = false
     /// The time and the random seed that the master gave to the last statement.
     package internal(set) var lastPinnedValues = PinnedValues()
@@ -66,7 +72,8 @@ package struct SessionState {
     private(set) var lastRanOnMaster = false
     /// The node's number of role changes when the session last ran a statement.
     private(set) var seenRoleChangeCount: Int
-    /// The number of client turns so far. A turn begins when the client sends a request after it has received all earlier replies.
+    /// The number of client turns so far. A turn begins when the client sends a request after it has received all
+    /// earlier replies.
     private var clientTurnCount: UInt64 = 0
     /// Whether the driver has been told that autocommit is off, although no connection has that setting yet.
     private var isAutocommitOffPending = false
@@ -89,7 +96,9 @@ package struct SessionState {
     package mutating func nextTransactionNamed(_ id: TransactionID) { transactionIDs.nextID = id }
 
     /// An existing session keeps its `sql_mode` when the default for new ones changes.
-    package mutating func defaultSQLModeChanged(from previous: String) { if loginOptions.sqlMode == nil { loginOptions.sqlMode = previous } }
+    package mutating func defaultSQLModeChanged(from previous: String) {
+        if loginOptions.sqlMode == nil { loginOptions.sqlMode = previous }
+    }
 
     package mutating func holdForSwitchover() { isHeldForSwitchover = true }
     package mutating func endLockGrace() { isLockGraceOver = true }
@@ -100,7 +109,8 @@ package struct SessionState {
     package mutating func requestHadHiddenEffects() { hasUnreportedPartialEffects = true }
     package mutating func clientTurnBegan() { clientTurnCount += 1 }
 
-    /// On the master: a node of release 0.4.0 gets one report for a whole request, whose last reply shows only the last statement's effects.
+    /// On the master: a node of release 0.4.0 gets one report for a whole request, whose last reply shows only the last
+    /// statement's effects.
     package mutating func splitRequestEnded() {
         hasUnreportedPartialEffects = true
         lastPinnedValues = PinnedValues()
@@ -108,7 +118,8 @@ package struct SessionState {
 
     /// Drops all state. The caller closes the connections.
     ///
-    /// - Parameter isResetOnMaster: whether the connection to the master stays open, because the master has reset its side.
+    /// - Parameter isResetOnMaster: whether the connection to the master stays open, because the master has reset its
+    ///   side.
     package mutating func reset(keepsLogin: Bool, isResetOnMaster: Bool = false, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
         forwarding = isResetOnMaster ? forwarding.afterReset() : ForwardingMachine()
@@ -126,7 +137,11 @@ package struct SessionState {
     /// Call this after a reset. Without a connection, the caller applies `ConnectionAdjustment.suspendLocalConnection`.
     package mutating func restore(role: SessionSetting, hasConnection: Bool) {
         forwarding.record([role])
-        if hasConnection { local.routineSetVariables() } else { suspendConnection(autocommitOff: false, hadConnection: false) }
+        if hasConnection {
+            local.routineSetVariables()
+        } else {
+            suspendConnection(autocommitOff: false, hadConnection: false)
+        }
     }
 
     package var inTransaction: Bool { local.inTransaction || forwarding.session.pins.contains(.transaction) }
@@ -134,16 +149,20 @@ package struct SessionState {
     /// The pins that a forwarded session reports to its slave. A broken transaction counts as open until its ROLLBACK.
     package var reportedPins: PinReasons { brokenTransactionError == nil ? local.pins : local.pins.union(.transaction) }
 
-    /// Returns the lexical mode of the next statement. `other` is the master's mode, if that differs and the statement could run there too.
+    /// Returns the lexical mode of the next statement. `other` is the master's mode, if that differs and the statement
+    /// could run there too.
     package func lexicalModes(local mode: LexicalMode) -> (primary: LexicalMode, other: LexicalMode?) {
-        guard !local.inTransaction, let remote = forwarding.session.lexicalMode, remote != mode else { return (mode, nil) }
+        guard !local.inTransaction, let remote = forwarding.session.lexicalMode, remote != mode else {
+            return (mode, nil)
+        }
         return runsOnMaster ? (remote, nil) : (mode, remote)
     }
 
     /// On a slave: whether all of the session's statements go to the master now.
     package var runsOnMaster: Bool { isBoundToMaster || forwarding.session.isPinnedToMaster }
 
-    /// Whether the loss of the database ends this session without a reply. The forwarding node then recovers as from the loss of this node.
+    /// Whether the loss of the database ends this session without a reply. The forwarding node then recovers as from
+    /// the loss of this node.
     package var endsWithDatabase: Bool { isForwarded && isDriverClient }
 
     /// The access mode that the client chose with SET SESSION TRANSACTION.
@@ -151,7 +170,8 @@ package struct SessionState {
 
     /// The idle time after which a driver expects to be disconnected, because it has set `wait_timeout`.
     package var waitTimeoutMs: Int? {
-        isDriverClient && !isForwarded ? forwarding.session.settings.waitTimeoutSeconds.map { min($0, Int(Int32.max)) * 1000 } : nil
+        isDriverClient && !isForwarded
+            ? forwarding.session.settings.waitTimeoutSeconds.map { min($0, Int(Int32.max)) * 1000 } : nil
     }
 
     var isInLocalSnapshot: Bool { if case .local = snapshotPlacement { local.inTransaction } else { false } }
@@ -163,20 +183,27 @@ package struct SessionState {
             hasUnreportedPartialEffects = false
         }
         var details = MasterSessionReport.Details(
-            hasUncopiedVariables: local.hasUnreplayableSettings, lastInsertID: local.lastInsertID, settings: unreportedSettings,
-            values: lastPinnedValues)
+            hasUncopiedVariables: local.hasUnreplayableSettings,
+            lastInsertID: local.lastInsertID,
+            settings: unreportedSettings,
+            values: lastPinnedValues
+        )
         details.writes = local.transactionWrites
-        if hasUnreportedPartialEffects { details.partialEffects = .init(database: local.database, lastWrite: Position(local.lastGTID)) }
+        if hasUnreportedPartialEffects {
+            details.partialEffects = .init(database: local.database, lastWrite: Position(local.lastGTID))
+        }
         return details
     }
 
-    /// Returns the prepared statements that the session can execute. A slave prepares on the master, except in a READ ONLY transaction.
+    /// Returns the prepared statements that the session can execute. A slave prepares on the master, except in a READ
+    /// ONLY transaction.
     package func preparedStatements(role: Role) -> PreparedStatements {
         role == .master || local.inTransaction || forwarding.session.preparedStatements.isEmpty
             ? local.preparedStatements : forwarding.session.preparedStatements
     }
 
-    /// Returns the status flags for a reply that a database sent with these flags, or nil if they do not describe the session.
+    /// Returns the status flags for a reply that a database sent with these flags, or nil if they do not describe the
+    /// session.
     package func adoptedStatusFlags(_ reported: ServerStatus?) -> ServerStatus? {
         // The local database knows nothing of a transaction that is open on the master.
         guard let reported, lastRanOnMaster || !forwarding.session.isPinnedToMaster else { return nil }
@@ -188,13 +215,16 @@ package struct SessionState {
     /// - Parameter reported: the flags that a database sent with the reply; nil if the node made the reply itself.
     package func statusFlags(reported: ServerStatus?, mode: @autoclosure () -> LexicalMode) -> ServerStatus {
         if let adopted = adoptedStatusFlags(reported) { return adopted }
-        // A driver that trusts these flags sends the ROLLBACK that a lost transaction needs only if they show a transaction.
+        // A driver that trusts these flags sends the ROLLBACK that a lost transaction needs only if they show a
+        // transaction.
         let awaitsRollback = stateLoss?.awaitsRollback == true || brokenTransactionError != nil
         let pins = local.pins.union(forwarding.believedPins).union(awaitsRollback ? .transaction : [])
         let isOff =
-            isAutocommitOffPending || stateLoss?.wasAutocommitOff == true || pins.contains(.autocommitOff) || forwarding.session.isAutocommitOff
-            || local.replaysAutocommitOff
-        return mode().statusFlags.union(isOff ? [] : .autocommit).union(pins.contains(.transaction) ? .inTransaction : [])
+            isAutocommitOffPending || stateLoss?.wasAutocommitOff == true || pins.contains(.autocommitOff)
+            || forwarding.session.isAutocommitOff || local.replaysAutocommitOff
+        return mode().statusFlags.union(isOff ? [] : .autocommit).union(
+            pins.contains(.transaction) ? .inTransaction : []
+        )
     }
 
     func nodeQuery(_ statement: Statement) -> NodeQuery? {
@@ -208,21 +238,26 @@ package struct SessionState {
     func wantsSyntaxCheck(of sql: [UInt8], _ form: StatementForm, _ verdict: GateVerdict) -> Bool {
         let code: ReplyError.Code? = verdict.refusal?.code
         guard isDriverClient, code == .node(.unknownStatement) || code == .node(.multiRefused) else { return false }
-        // A preparation finds a syntax error at any second statement, which would mislead a client that may send several.
-        return verdict.suggestsSyntaxError || form.isPreparation || !allowsMultipleStatements || !sql.dropLast().contains(UInt8(ascii: ";"))
+        // A preparation finds a syntax error at any second statement, which would mislead a client that may send
+        // several.
+        return verdict.suggestsSyntaxError || form.isPreparation || !allowsMultipleStatements
+            || !sql.dropLast().contains(UInt8(ascii: ";"))
     }
 
     /// Gives a driver's session the server's default `autocommit=0`, although new connections have autocommit on.
     ///
-    /// Autocommit is switched off only before the first statement that it could affect. A login on a slave therefore needs no master, and a
-    /// driver that begins with `SET autocommit=1` keeps reading locally.
-    mutating func applyDefaultAutocommit(before statement: Statement, _ context: SessionContext) -> [ConnectionAdjustment] {
+    /// Autocommit is switched off only before the first statement that it could affect. A login on a slave therefore
+    /// needs no master, and a driver that begins with `SET autocommit=1` keeps reading locally.
+    mutating func applyDefaultAutocommit(before statement: Statement, _ context: SessionContext)
+        -> [ConnectionAdjustment]
+    {
         guard isAutocommitOffPending, !statement.form.isPreparation else { return [] }
-        let setsNames = SQLText.firstWords(2, of: statement.sql) == "SET NAMES" && !statement.sql.contains(UInt8(ascii: ","))
+        let setsNames =
+            SQLText.firstWords(2, of: statement.sql) == "SET NAMES" && !statement.sql.contains(UInt8(ascii: ","))
         if statement.classification.database != nil || setsNames { return [] }
         isAutocommitOffPending = false
-        if statement.classification.transactionVerb == .setAutocommit(true), statement.setsOnlyAutocommit, statement.sql.count < 64,
-            !statement.mentionsDefault
+        if statement.classification.transactionVerb == .setAutocommit(true), statement.setsOnlyAutocommit,
+            statement.sql.count < 64, !statement.mentionsDefault
         {
             return []
         }
@@ -231,7 +266,10 @@ package struct SessionState {
             forwarding.autocommitChanged(isOff: true)
             return []
         case (.master, .unpinned) where !context.connection.exists:
-            local.recordSuspension(replaying: forwarding.session.settings.statements + [Statement.autocommitOffSQL], hadConnection: false)
+            local.recordSuspension(
+                replaying: forwarding.session.settings.statements + [Statement.autocommitOffSQL],
+                hadConnection: false
+            )
             return [.suspendLocalConnection]
         case (.master, _):
             local.autocommitSwitchedOff()
@@ -241,8 +279,9 @@ package struct SessionState {
 
     /// Whether a driver's next statement finds no loss to report, no state to move and no transaction ID to store.
     func isSettled(on node: borrowing NodeConditions) -> Bool {
-        isDriverClient && stateLoss == nil && seenRoleChangeCount == node.roleChangeCount && !isAutocommitOffPending && !isHeldForSwitchover
-            && !forwarding.hasCarriedVariables && transactionIDs.nextID == nil && transactionIDs.missingID == nil && local.hasIntactTransactionID
+        isDriverClient && stateLoss == nil && seenRoleChangeCount == node.roleChangeCount && !isAutocommitOffPending
+            && !isHeldForSwitchover && !forwarding.hasCarriedVariables && transactionIDs.nextID == nil
+            && transactionIDs.missingID == nil && local.hasIntactTransactionID
     }
 
     // MARK: Diagnostics
@@ -259,8 +298,11 @@ package struct SessionState {
         // The reply to a statement that lists the conditions repeats their number.
         let hasNewConditions: Bool = hadConditions && !statement.readsOnlyWarnings
         diagnostics.statementRan(
-            at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows && isCertain, hadConditions: hasNewConditions,
-            usedTable: statement.usesTable)
+            at: diagnosticsPlace,
+            setsFoundRows: statement.setsFoundRows && isCertain,
+            hadConditions: hasNewConditions,
+            usedTable: statement.usesTable
+        )
         if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
 
@@ -288,7 +330,9 @@ package struct SessionState {
     }
 
     /// Returns the counts that the connection of the current or last statement has not seen.
-    package func missingCounts(hadConditions: Bool) -> EarlierCounts { diagnostics.missingCounts(at: diagnosticsPlace, hadConditions: hadConditions) }
+    package func missingCounts(hadConditions: Bool) -> EarlierCounts {
+        diagnostics.missingCounts(at: diagnosticsPlace, hadConditions: hadConditions)
+    }
 
     // MARK: Moving state
 
@@ -305,13 +349,16 @@ package struct SessionState {
 
     /// Whether the pinned connection can go to another session, because its settings can be replayed.
     package func canSuspend(_ connection: LocalConnection) -> Bool {
-        connection.status != .unpinned && local.isPinnedOnlyBySettings && !connection.holdsServerLocks && stateLoss == nil
+        connection.status != .unpinned && local.isPinnedOnlyBySettings && !connection.holdsServerLocks
+            && stateLoss == nil
     }
 
-    /// Whether all state in the local connection can move to another, once the node has read its counts and user variables.
+    /// Whether all state in the local connection can move to another, once the node has read its counts and user
+    /// variables.
     package func canPark(role: Role) -> Bool {
         guard stateLoss == nil, local.hasIntactTransactionID else { return false }
-        return local.pins.isEmpty || local.isPinnedOnlyBySettings || role == .master && needsVariablesCarried && !local.pins.contains(.lastValues)
+        return local.pins.isEmpty || local.isPinnedOnlyBySettings
+            || role == .master && needsVariablesCarried && !local.pins.contains(.lastValues)
     }
 
     /// Gives up the connection. The next one receives the settings and the counts.
@@ -325,27 +372,38 @@ package struct SessionState {
     }
 
     /// Gives up the pinned connection. The caller must apply `ConnectionAdjustment.suspendLocalConnection`.
-    package mutating func suspendConnection() { suspendConnection(autocommitOff: local.pins.contains(.autocommitOff), hadConnection: true) }
+    package mutating func suspendConnection() {
+        suspendConnection(autocommitOff: local.pins.contains(.autocommitOff), hadConnection: true)
+    }
 
     private mutating func suspendConnection(autocommitOff: Bool, hadConnection: Bool) {
         local.recordSuspension(
-            replaying: forwarding.session.settings.statements + (autocommitOff ? [Statement.autocommitOffSQL] : []), hadConnection: hadConnection)
+            replaying: forwarding.session.settings.statements + (autocommitOff ? [Statement.autocommitOffSQL] : []),
+            hadConnection: hadConnection
+        )
     }
 
-    /// Adapts the session to a change of role or a closed connection since its last statement. Returns an error if state was lost.
+    /// Adapts the session to a change of role or a closed connection since its last statement. Returns an error if
+    /// state was lost.
     mutating func adaptToNodeChanges(
-        _ node: NodeConditions, _ connection: inout LocalConnection, before kind: @autoclosure () -> Classification
+        _ node: NodeConditions,
+        _ connection: inout LocalConnection,
+        before kind: @autoclosure () -> Classification
     ) -> (adjustments: [ConnectionAdjustment], error: ReplyError?) {
         let isPinned = connection.status != .unpinned
         let roleChanged = seenRoleChangeCount != node.roleChangeCount
         seenRoleChangeCount = node.roleChangeCount
         if roleChanged { local.masterChanged() }
-        // The request may have been delayed, and another master may have told its sender meanwhile that it did not commit.
+        // The request may have been delayed, and another master may have told its sender meanwhile that it did not
+        // commit.
         if roleChanged, isForwarded, node.role == .master, !isPinned { return ([], .noLongerMaster) }
-        let hasOnlySettings = (local.isPinnedOnlyBySettings || roleChanged && local.pins.isEmpty) && !connection.holdsServerLocks
+        let hasOnlySettings =
+            (local.isPinnedOnlyBySettings || roleChanged && local.pins.isEmpty) && !connection.holdsServerLocks
         if !roleChanged {
             // The server may have closed an idle connection, for example after `wait_timeout`.
-            guard connection.status == .pinnedButClosed, hasOnlySettings, !local.isBoundToLogin else { return ([], nil) }
+            guard connection.status == .pinnedButClosed, hasOnlySettings, !local.isBoundToLogin else {
+                return ([], nil)
+            }
             guard !isForwarded else { return ([], isDriverClient ? .settingsMustBeReplayed : nil) }
             suspendConnection()
         } else if node.role == .master, !isForwarded, forwarding.session.isAutocommitOff, !isPinned || hasOnlySettings {
@@ -379,16 +437,28 @@ package struct SessionState {
         return [.suspendLocalConnection]
     }
 
-    private mutating func loseAllState(before kind: Classification) -> (adjustments: [ConnectionAdjustment], error: ReplyError?) {
+    private mutating func loseAllState(before kind: Classification) -> (
+        adjustments: [ConnectionAdjustment], error: ReplyError?
+    ) {
         let lost = local.pins.subtracting(.variables).union(forwarding.session.masterOnlyPins)
         if isDriverClient, !isForwarded, !local.hasUnreplayableSettings, lost.isSubset(of: StateLoss.replaceablePins) {
             // The driver may retry its transaction in this session, which must then have its settings.
             suspendConnection(autocommitOff: false, hadConnection: true)
-            recordLoss(lost.union(forwarding.abandonState()), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
+            recordLoss(
+                lost.union(forwarding.abandonState()),
+                during: kind,
+                refusal: .node(.connectionLost),
+                mayHaveRun: false
+            )
             return ([.suspendLocalConnection, .closeLocalConnections, .closeMasterConnection], .localStateLost)
         }
         local.connectionLost()
-        recordLoss(local.takeLostPins().union(forwarding.abandonState()), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
+        recordLoss(
+            local.takeLostPins().union(forwarding.abandonState()),
+            during: kind,
+            refusal: .node(.connectionLost),
+            mayHaveRun: false
+        )
         forwarding.forgetSettings()
         return ([.closeLocalConnections, .closeMasterConnection], .localStateLost)
     }
@@ -400,12 +470,15 @@ package struct SessionState {
     // MARK: Replay
 
     var isAutocommitOff: Bool {
-        isAutocommitOffPending || forwarding.session.isAutocommitOff || local.pins.contains(.autocommitOff) || local.replaysAutocommitOff
+        isAutocommitOffPending || forwarding.session.isAutocommitOff || local.pins.contains(.autocommitOff)
+            || local.replaysAutocommitOff
     }
 
     /// The state that a new connection would not receive. A replay restores it if it is a transaction.
     private var uncopiedPins: PinReasons {
-        let localPins = local.pins.subtracting(local.hasUnreplayableSettings ? [.lastValues] : [.lastValues, .variables])
+        let localPins = local.pins.subtracting(
+            local.hasUnreplayableSettings ? [.lastValues] : [.lastValues, .variables]
+        )
         return localPins.union(forwarding.session.masterOnlyPins).subtracting(.autocommitOff)
     }
 
@@ -416,12 +489,18 @@ package struct SessionState {
     }
 
     /// Whether a transaction is open, or has its characteristics already.
-    var hasTransactionState: Bool { !local.pins.union(forwarding.session.pins).isDisjoint(with: [.transaction, .nextTransaction]) }
+    var hasTransactionState: Bool {
+        !local.pins.union(forwarding.session.pins).isDisjoint(with: [.transaction, .nextTransaction])
+    }
 
-    var mayHoldNamedLocks: Bool { local.pins.contains(.advisoryLocks) || forwarding.session.pins.contains(.advisoryLocks) }
+    var mayHoldNamedLocks: Bool {
+        local.pins.contains(.advisoryLocks) || forwarding.session.pins.contains(.advisoryLocks)
+    }
 
     /// The server's report on the open transaction.
-    var transactionWrites: TransactionWrites { lastRanOnMaster ? forwarding.session.transactionWrites : local.transactionWrites }
+    var transactionWrites: TransactionWrites {
+        lastRanOnMaster ? forwarding.session.transactionWrites : local.transactionWrites
+    }
 
     /// Whether state was lost with a connection, and the client has yet to begin afresh.
     var hasLostState: Bool { stateLoss != nil || forwarding.session.isLossUnreported }
@@ -430,22 +509,32 @@ package struct SessionState {
     func term(_ node: NodeConditions) -> MasterTerm? { lastRanOnMaster ? forwarding.masterTerm : node.term }
 
     /// Whether the node may choose the time and the random seed of the session's next statement.
-    package var allowsPinnedValues: Bool { !forwarding.session.settings.setsTimestamp && !local.hasUnreplayableSettings }
+    package var allowsPinnedValues: Bool {
+        !forwarding.session.settings.setsTimestamp && !local.hasUnreplayableSettings
+    }
 
     /// Returns nil unless a driver's session has only state that can be copied to another connection.
     ///
     /// - Parameter pins: the state that the session must have besides, and that the caller restores.
     func checkpoint(mode: LexicalMode, with pins: PinReasons = []) -> SessionCheckpoint? {
-        guard isDriverClient, uncopiedPins == pins, stateLoss == nil, !forwarding.session.isLossUnreported else { return nil }
+        guard isDriverClient, uncopiedPins == pins, stateLoss == nil, !forwarding.session.isLossUnreported else {
+            return nil
+        }
         return SessionCheckpoint(
-            settings: forwarding.session.settings, isAutocommitOff: isAutocommitOff, database: local.database, lastInsertID: local.lastInsertID,
-            lexicalMode: mode)
+            settings: forwarding.session.settings,
+            isAutocommitOff: isAutocommitOff,
+            database: local.database,
+            lastInsertID: local.lastInsertID,
+            lexicalMode: mode
+        )
     }
 
-    /// Whether the connection that held the session's transaction is gone, although no statement has found that out yet.
+    /// Whether the connection that held the session's transaction is gone, although no statement has found that out
+    /// yet.
     package func isTransactionLost(_ node: NodeConditions, _ connection: LocalConnection) -> Bool {
         forwarding.session.isLossUnreported
-            || !local.pins.isEmpty && (seenRoleChangeCount != node.roleChangeCount || connection.status == .pinnedButClosed)
+            || !local.pins.isEmpty
+                && (seenRoleChangeCount != node.roleChangeCount || connection.status == .pinnedButClosed)
     }
 
     package mutating func rewind(to checkpoint: SessionCheckpoint, _ node: NodeConditions) -> [ConnectionAdjustment] {
@@ -462,7 +551,10 @@ package struct SessionState {
         seenRoleChangeCount = node.roleChangeCount
         isAutocommitOffPending = checkpoint.isAutocommitOff
         isHeldForSwitchover = false
-        return [.closeMasterConnection, .suspendLocalConnection, .closeLocalConnections, .expectLexicalMode(checkpoint.lexicalMode)]
+        return [
+            .closeMasterConnection, .suspendLocalConnection, .closeLocalConnections,
+            .expectLexicalMode(checkpoint.lexicalMode),
+        ]
     }
 
     /// Follows `rewind` if the transaction could not be replayed.
@@ -471,7 +563,11 @@ package struct SessionState {
     // MARK: Transaction IDs
 
     private var brokenTransactionError: ReplyError? {
-        if case .broken(let error) = local.transactionIDStatus { error } else { transactionIDs.missingID.map { .transactionGone($0) } }
+        if case .broken(let error) = local.transactionIDStatus {
+            error
+        } else {
+            transactionIDs.missingID.map { .transactionGone($0) }
+        }
     }
 
     private mutating func brokenTransactionEnded() {
@@ -479,14 +575,18 @@ package struct SessionState {
         transactionIDs.clearMissingID()
     }
 
-    /// Returns an error if the statement belongs to a transaction that has lost its ID. A pipelining client may not know of the loss yet.
+    /// Returns an error if the statement belongs to a transaction that has lost its ID. A pipelining client may not
+    /// know of the loss yet.
     mutating func checkTransactionID(_ id: TransactionID?, _ kind: Classification, role: Role) -> ReplyError? {
         if kind.rollsBack {
             brokenTransactionEnded()
             return nil
         }
         if let error = brokenTransactionError { return error }
-        if let id, kind.beginsWriteTransaction || local.inTransaction && role == .master || forwarding.session.pins.contains(.transaction) {
+        if let id,
+            kind.beginsWriteTransaction || local.inTransaction && role == .master
+                || forwarding.session.pins.contains(.transaction)
+        {
             transactionIDs.markMissingUntilStored(id)
         }
         return nil
@@ -497,7 +597,8 @@ package struct SessionState {
 
     // MARK: Local statements
 
-    mutating func prepareLocalExecution(_ kind: Classification, id: TransactionID?, role: Role, applied: Position) throws(ReplyError)
+    mutating func prepareLocalExecution(_ kind: Classification, id: TransactionID?, role: Role, applied: Position)
+        throws(ReplyError)
         -> TransactionIDPlan?
     {
         var plan: TransactionIDPlan?
@@ -505,7 +606,9 @@ package struct SessionState {
             if kind.rollsBack || kind.beginsWriteTransaction { local.clearTransactionIDDoubt() }
             do throws(ReplyError) {
                 if kind.isWrite, local.isInNodeDatabase { throw .nodeOwnedDatabase }
-                if let id { plan = try TransactionIDPlan(id, kind, pins: local.pins, features: local.transactionFeatures) }
+                if let id {
+                    plan = try TransactionIDPlan(id, kind, pins: local.pins, features: local.transactionFeatures)
+                }
             } catch {
                 transactionIDs.clearMissingID()
                 throw error
@@ -537,26 +640,33 @@ package struct SessionState {
         recordDiagnostics(of: statement, hasResultSet: hasResultSet, hadConditions: false)
     }
 
-    /// Records the settings that a local statement made, so that the session can continue on another connection or node.
+    /// Records the settings that a local statement made, so that the session can continue on another connection or
+    /// node.
     package mutating func record(_ settings: [SessionSetting]) {
         guard forwarding.session.settings.hasRoom else { return local.recordUnreplayableSetting() }
         forwarding.record(settings)
         if isForwarded { unreportedSettings += settings }
     }
 
-    /// Ends a slave's local transaction, which has only read. The caller applies `ConnectionAdjustment.suspendLocalConnection`.
+    /// Ends a slave's local transaction, which has only read. The caller applies
+    /// `ConnectionAdjustment.suspendLocalConnection`.
     mutating func abandonLocalTransaction() { suspendConnection(autocommitOff: false, hadConnection: true) }
 
-    /// Abandons a local snapshot in which the client wants to write. If it has not read, returns its position, at which the master may begin it again.
+    /// Abandons a local snapshot in which the client wants to write. If it has not read, returns its position, at which
+    /// the master may begin it again.
     mutating func abandonSnapshot() -> Position? {
         defer { snapshotPlacement = .master }
         abandonLocalTransaction()
         return if case .local(hasRead: false, let position) = snapshotPlacement { position } else { nil }
     }
 
-    mutating func snapshotLost(before kind: Classification) { recordLoss(.transaction, during: kind, mayHaveRun: false) }
+    mutating func snapshotLost(before kind: Classification) {
+        recordLoss(.transaction, during: kind, mayHaveRun: false)
+    }
 
-    mutating func recordLocalFailure(_ kind: Classification, refusal: ReplyError.Code?, role: Role) -> [ConnectionAdjustment] {
+    mutating func recordLocalFailure(_ kind: Classification, refusal: ReplyError.Code?, role: Role)
+        -> [ConnectionAdjustment]
+    {
         let lost = local.takeLostPins()
         recordLoss(lost, during: kind, refusal: refusal, isTransactionOpen: local.pins.mayHaveTransaction)
         // The client is told that its settings are gone, so they must not come back after a change of master.
@@ -572,42 +682,65 @@ package struct SessionState {
     // MARK: Forwarded statements
 
     mutating func makeForwardedExecution(
-        _ statement: Statement, id: TransactionID?, options: RunOptions, consistency: ReadConsistency, _ context: SessionContext
+        _ statement: Statement,
+        id: TransactionID?,
+        options: RunOptions,
+        consistency: ReadConsistency,
+        _ context: SessionContext
     ) -> Execution {
         let kind = statement.classification
         let isPreparation = statement.form.isPreparation
         var execution = Execution(statement: statement, location: .master, consistency: consistency)
         execution.options = options
         // A write needs no wait of its own, because the row locks of an unfinished commit delay it.
-        execution.options.followsSlaveRead = consistency == .session && !lastRanOnMaster && local.hasRunStatement && !kind.isWrite
+        execution.options.followsSlaveRead =
+            consistency == .session && !lastRanOnMaster && local.hasRunStatement && !kind.isWrite
         lastRanOnMaster = true
-        if statement.mayCallRoutine { execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions) }
+        if statement.mayCallRoutine {
+            execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions)
+        }
         // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
-        let affectsOnlySession: Bool = statement.changesOnlySession || kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false)
-        execution.isIdempotent = isPreparation || kind.isRepeatableRead || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
+        let affectsOnlySession: Bool =
+            statement.changesOnlySession || kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false)
+        execution.isIdempotent =
+            isPreparation || kind.isRepeatableRead
+            || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
         if kind.sessionFacts.contains(.advisoryLock), statement.form.executesStatement {
-            let call: PlainLockCall? = PlainLockCall(statement.sql, kind, mode: lexicalModes(local: context.connection.lexicalMode).primary)
+            let call: PlainLockCall? = PlainLockCall(
+                statement.sql,
+                kind,
+                mode: lexicalModes(local: context.connection.lexicalMode).primary
+            )
             execution.releasesLastLock = forwarding.willUseLocks(call)
             execution.isIdempotent = call != nil
         }
         if let id {
             execution.precedingSteps = [.transactionID(id)]
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false) {
-            // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
+            // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks
+            // up the outcome itself.
             execution.commitID = transactionIDs.openOnMasterID
-            if transactionIDs.openOnMasterID == nil, forwarding.session.pins.contains(.transaction), !forwarding.session.transactionWrites.isEmpty {
+            if transactionIDs.openOnMasterID == nil, forwarding.session.pins.contains(.transaction),
+                !forwarding.session.transactionWrites.isEmpty
+            {
                 execution.precedingSteps = [.commitID(.makeAutomatic(unixTimeMs: context.unixTimeMs))]
             }
-        } else if isDriverClient, context.node.replaysAutocommitWrites, statement.isSimpleWrite, !forwarding.session.isPinnedToMaster {
+        } else if isDriverClient, context.node.replaysAutocommitWrites, statement.isSimpleWrite,
+            !forwarding.session.isPinnedToMaster
+        {
             execution.options.outcomeID = options.outcomeID ?? .makeAutomatic(unixTimeMs: context.unixTimeMs)
         }
         return execution
     }
 
-    mutating func recordForwardedAttempt(_ statement: Statement, id: TransactionID?, _ outcome: ExecutionOutcome) -> [ConnectionAdjustment] {
+    mutating func recordForwardedAttempt(_ statement: Statement, id: TransactionID?, _ outcome: ExecutionOutcome)
+        -> [ConnectionAdjustment]
+    {
         switch outcome {
-        case .succeeded, .failed: transactionIDs.masterReplied(id: id, isTransactionOpen: forwarding.session.pins.contains(.transaction))
-        case .connectionLost, .commitInDoubt, .stateLost: transactionIDs.masterLost(endsTransaction: statement.classification.endsTransaction)
+        case .succeeded, .failed:
+            transactionIDs.masterReplied(id: id, isTransactionOpen: forwarding.session.pins.contains(.transaction))
+        case .connectionLost, .commitInDoubt, .stateLost:
+            transactionIDs.masterLost(endsTransaction: statement.classification.endsTransaction)
         case .rejected, .masterUnreachable: break
         }
         switch outcome {
@@ -636,10 +769,13 @@ package struct SessionState {
         guard !statement.form.isPreparation else { return [] }
         if succeeded, let database = statement.classification.database { local.database = database }
         let canCopySettings = local.pins.isEmpty || local.isPinnedOnlyBySettings
-        guard let details = forwarding.statementEnded(statement, succeeded: succeeded, canCopySettings: canCopySettings) else { return [] }
+        guard let details = forwarding.statementEnded(statement, succeeded: succeeded, canCopySettings: canCopySettings)
+        else { return [] }
         local.lastInsertID = details.lastInsertID
         lastPinnedValues = details.values
-        if statement.classification.database != nil, let effects = details.partialEffects { local.database = effects.database }
+        if statement.classification.database != nil, let effects = details.partialEffects {
+            local.database = effects.database
+        }
         guard !details.settings.isEmpty, canCopySettings, let mode = forwarding.session.lexicalMode else { return [] }
         suspendConnection(autocommitOff: false, hadConnection: true)
         return [.suspendLocalConnection, .expectLexicalMode(mode)]
@@ -647,12 +783,17 @@ package struct SessionState {
 
     /// Records an autocommit write whose master was lost after the commit.
     mutating func recordRecoveredWrite(_ result: ResultEnd, role: Role) {
-        if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
+        if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) {
+            local.lastInsertID = id
+        }
         // The warnings went with the master. The row count is here, where a session of the master port runs nothing.
         let isReadable: Bool = result.warningCount == 0 && (role == .master || !isBoundToMaster)
         diagnostics.statementRan(
-            at: isReadable ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false, hadConditions: result.warningCount > 0,
-            usedTable: true)
+            at: isReadable ? .local(local.diagnosticsLossCount) : .nowhere,
+            setsFoundRows: false,
+            hadConditions: result.warningCount > 0,
+            usedTable: true
+        )
         lastRanOnMaster = false
         local.savedRowCount = Int64(clamping: result.affectedRows)
     }
@@ -661,38 +802,58 @@ package struct SessionState {
     mutating func recordForwardingLoss(_ outcome: ExecutionOutcome, _ kind: Classification) {
         let isOpen = forwarding.session.pins.mayHaveTransaction
         switch outcome {
-        case .failed(.node(let code)?): recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(code), isTransactionOpen: isOpen)
-        // After an error from the database, the client sees the same state as on a direct connection, so no loss is recorded.
+        case .failed(.node(let code)?):
+            recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(code), isTransactionOpen: isOpen)
+        // After an error from the database, the client sees the same state as on a direct connection, so no loss is
+        // recorded.
         case .succeeded, .failed: break
         case .rejected(let error): recordLoss([], during: kind, refusal: error.code, isTransactionOpen: isOpen)
         case .masterUnreachable: recordLoss([], during: kind, refusal: .node(.masterUnreachable))
-        case .connectionLost, .commitInDoubt: recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(.connectionLost))
-        case .stateLost: recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
+        case .connectionLost, .commitInDoubt:
+            recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(.connectionLost))
+        case .stateLost:
+            recordLoss(forwarding.takeLostPins(), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
         }
     }
 
-    /// Returns whether the statement is a driver's ROLLBACK that counts as successful, because only its transaction went with the connection.
+    /// Returns whether the statement is a driver's ROLLBACK that counts as successful, because only its transaction
+    /// went with the connection.
     mutating func completeRollback(_ kind: Classification) -> Bool {
-        guard isDriverClient, kind.transactionVerb == .rollback(chain: false), stateLoss?.isReplaceable != false else { return false }
+        guard isDriverClient, kind.transactionVerb == .rollback(chain: false), stateLoss?.isReplaceable != false else {
+            return false
+        }
         if stateLoss.take()?.wasAutocommitOff == true { forwarding.autocommitChanged(isOff: true) }
         return true
     }
 
-    /// Whether the session refuses statements until a ROLLBACK that its client will probably never send. Error 1213 asks for one.
+    /// Whether the session refuses statements until a ROLLBACK that its client will probably never send. Error 1213
+    /// asks for one.
     package var isStuck: Bool { stateLoss.map { $0.isIgnoredByClient && !$0.isCleanRollback } ?? false }
 
     // MARK: Loss
 
     private mutating func recordLoss(
-        _ lost: PinReasons, during kind: Classification, refusal: ReplyError.Code? = nil, isTransactionOpen: Bool = false, mayHaveRun: Bool = true
+        _ lost: PinReasons,
+        during kind: Classification,
+        refusal: ReplyError.Code? = nil,
+        isTransactionOpen: Bool = false,
+        mayHaveRun: Bool = true
     ) {
         guard !isForwarded else { return }
         stateLoss =
-            StateLoss(lost, during: kind, refusal: refusal, isTransactionOpen: isTransactionOpen, mayHaveRun: mayHaveRun, turn: clientTurnCount)
+            StateLoss(
+                lost,
+                during: kind,
+                refusal: refusal,
+                isTransactionOpen: isTransactionOpen,
+                mayHaveRun: mayHaveRun,
+                turn: clientTurnCount
+            )
             ?? stateLoss
     }
 
-    /// Decides whether a statement may run after session state was lost. Clears the recorded loss unless the statement is refused.
+    /// Decides whether a statement may run after session state was lost. Clears the recorded loss unless the statement
+    /// is refused.
     mutating func decideAfterLoss(of kind: @autoclosure () -> Classification?) -> StateLoss.Decision {
         if let error = stateLoss?.report(to: kind(), inTurn: clientTurnCount) { return .refuse(error) }
         guard let fate = stateLoss?.decision(of: kind(), inTurn: clientTurnCount) else { return .run }
@@ -710,5 +871,7 @@ package struct SessionState {
 
 extension LexicalMode {
     /// The status flags by which a driver learns this mode.
-    package var statusFlags: ServerStatus { (noBackslashEscapes ? ServerStatus.noBackslashEscapes : []).union(ansiQuotes ? .ansiQuotes : []) }
+    package var statusFlags: ServerStatus {
+        (noBackslashEscapes ? ServerStatus.noBackslashEscapes : []).union(ansiQuotes ? .ansiQuotes : [])
+    }
 }

@@ -38,7 +38,8 @@ package struct LostWrite: Equatable {
     var hasReachedClient: Bool
 }
 
-/// An announced result carries the session's `LAST_INSERT_ID()` as a tracked variable, because its own insert ID may be an explicit one.
+/// An announced result carries the session's `LAST_INSERT_ID()` as a tracked variable, because its own insert ID may be
+/// an explicit one.
 extension ResultEnd {
     private static let insertIDVariable: String = "last_insert_id"
 
@@ -47,7 +48,8 @@ extension ResultEnd {
     }
 
     var announcedLastInsertID: UInt64? {
-        sessionTrackingData.withUnsafeBytes { try? SessionChange(payload: $0) }?.variables[Self.insertIDVariable].flatMap { UInt64($0) }
+        sessionTrackingData.withUnsafeBytes { try? SessionChange(payload: $0) }?.variables[Self.insertIDVariable]
+            .flatMap { UInt64($0) }
     }
 }
 

@@ -1,10 +1,11 @@
 import ClusterModel
 import StatementGate
 
-/// The session lost state that it held in a database connection, and the client may have sent statements that depend on it.
+/// The session lost state that it held in a database connection, and the client may have sent statements that depend on
+/// it.
 ///
-/// A client may pipeline a whole transaction. If the connection breaks in the middle, the remaining statements must not run under
-/// autocommit. They are refused until the client shows that it knows of the loss.
+/// A client may pipeline a whole transaction. If the connection breaks in the middle, the remaining statements must not
+/// run under autocommit. They are refused until the client shows that it knows of the loss.
 struct StateLoss {
     enum Decision: Equatable {
         case run
@@ -23,17 +24,20 @@ struct StateLoss {
     private(set) var wasAutocommitOff: Bool
     /// The code of the error that reported the loss.
     private let errorCode: ProtocolErrorCode
-    /// The client turn (see `SessionState.clientTurnCount`) in which the loss was reported. Its requests were sent before the client knew.
+    /// The client turn (see `SessionState.clientTurnCount`) in which the loss was reported. Its requests were sent
+    /// before the client knew.
     private var reportedInTurn: UInt64
     /// The error for the next statement, if the client has not been told of the loss yet.
     private var unreportedError: ReplyError?
-    /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may simply retry it.
+    /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may
+    /// simply retry it.
     let isCleanRollback: Bool
     /// Whether the statement that met the loss may have reached the database.
     let mayHaveRun: Bool
     /// Whether the session can go on once its transaction has ended.
     let isReplaceable: Bool
-    /// Whether the client has no transaction in mind, because its BEGIN has failed or it has gone on without a ROLLBACK.
+    /// Whether the client has no transaction in mind, because its BEGIN has failed or it has gone on without a
+    /// ROLLBACK.
     private(set) var isIgnoredByClient: Bool = false
 
     /// Returns nil if the failed statement leaves nothing that later statements could depend on.
@@ -42,14 +46,23 @@ struct StateLoss {
     ///   - lost: the state that was in the broken connection.
     ///   - refusal: the reason why the node did not run the statement, if it did not.
     ///   - isTransactionOpen: whether the session still has a transaction.
-    init?(_ lost: PinReasons, during kind: Classification, refusal: ReplyError.Code?, isTransactionOpen: Bool, mayHaveRun: Bool, turn: UInt64) {
+    init?(
+        _ lost: PinReasons,
+        during kind: Classification,
+        refusal: ReplyError.Code?,
+        isTransactionOpen: Bool,
+        mayHaveRun: Bool,
+        turn: UInt64
+    ) {
         let neverBegan = refusal != nil && !isTransactionOpen && kind.opensTransaction
         let lost = kind.rollsBack ? lost.subtracting(.transaction) : lost
         guard neverBegan || !lost.isEmpty else { return nil }
         wasAutocommitOff = lost.contains(.autocommitOff) || neverBegan && kind.transactionVerb == .setAutocommit(false)
         awaitsRollback = neverBegan || wasAutocommitOff || lost.contains(.transaction) && !kind.endsTransaction
         errorCode = if case .node(let code)? = refusal { code } else { .connectionLost }
-        isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins) && !(mayHaveRun && kind.mayCommitTransaction)
+        isCleanRollback =
+            lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins)
+            && !(mayHaveRun && kind.mayCommitTransaction)
         self.mayHaveRun = mayHaveRun
         isReplaceable = lost.isSubset(of: Self.replaceablePins)
         isIgnoredByClient = neverBegan
@@ -85,11 +98,13 @@ struct StateLoss {
         case .begin(readOnly: false)?: wasAutocommitOff ? .switchAutocommitOff : .run
         case .begin(readOnly: true)?, .xa?: wasAutocommitOff ? .refuse(refusalError) : .run
         case .setAutocommit?: .run
-        case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil: .refuse(refusalError)
+        case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil:
+            .refuse(refusalError)
         }
     }
 
-    /// Records a refused statement. If it was a BEGIN, the statements after it must be refused too, or they would run under autocommit.
+    /// Records a refused statement. If it was a BEGIN, the statements after it must be refused too, or they would run
+    /// under autocommit.
     mutating func recordRefusal(_ kind: Classification?) {
         defer { isIgnoredByClient = awaitsRollback }
         guard let kind, kind.opensTransaction else { return }
@@ -100,8 +115,14 @@ struct StateLoss {
     private var refusalError: ReplyError {
         let message =
             awaitsRollback
-            ? "the transaction that this belongs to is lost or was never begun; this was not run: send ROLLBACK, then begin it again"
-            : "this was sent before you were told that the session's state is lost, so it was not run; check the earlier replies, then send it again"
+            ? """
+            the transaction that this belongs to is lost or was never begun; this was not run: send ROLLBACK, then \
+            begin it again
+            """
+            : """
+            this was sent before you were told that the session's state is lost, so it was not run; check the earlier \
+            replies, then send it again
+            """
         return ReplyError(errorCode, message)
     }
 }

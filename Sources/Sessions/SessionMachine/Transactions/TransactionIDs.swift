@@ -4,7 +4,8 @@ package import ClusterModel
 package struct TransactionIDs {
     /// The ID for the next statement's transaction.
     package internal(set) var nextID: TransactionID?
-    /// The ID that should have been stored in an open transaction but was not. While this is set, only ROLLBACK may run.
+    /// The ID that should have been stored in an open transaction but was not. While this is set, only ROLLBACK may
+    /// run.
     private(set) var missingID: TransactionID?
     /// The ID of the transaction that is open on the master.
     private(set) var openOnMasterID: TransactionID?

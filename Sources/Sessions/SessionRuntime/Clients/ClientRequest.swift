@@ -15,7 +15,8 @@ package enum ClientRequest: Equatable, Sendable {
     case logInAgain
     /// A slave logs in on behalf of its client.
     case logIn(ForwardedLogin)
-    /// A gateway relays its client's login. Reading must go on behind it, because the client may have to answer challenges.
+    /// A gateway relays its client's login. Reading must go on behind it, because the client may have to answer
+    /// challenges.
     indirect case relayedLogin(RelayedLogin)
     /// A slave gives the open transaction an ID before its COMMIT.
     case commitID(TransactionID)
@@ -42,8 +43,8 @@ package enum ClientRequest: Equatable, Sendable {
     var isLogin: Bool {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
-        case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed, .fatal, .database,
-            .checkNames, .resetConnection, .validate:
+        case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed,
+            .fatal, .database, .checkNames, .resetConnection, .validate:
             false
         }
     }
@@ -58,7 +59,9 @@ package enum ClientRequest: Equatable, Sendable {
 
 extension ClientRequest {
     private static let invalidRequest: ReplyError = ReplyError(
-        .badRequest, "this request is not valid in this version's forwarding protocol; the connection is closed")
+        .badRequest,
+        "this request is not valid in this version's forwarding protocol; the connection is closed"
+    )
 
     /// Returns nil for a request that has no reply and is not queued.
     ///
@@ -67,7 +70,8 @@ extension ClientRequest {
         switch forwarded {
         case .statement(let sql, let form)?: self = .statement(sql, form)
         case .loginOptions(let options, let isDriver)?: self = .begin(options, isDriver: isDriver)
-        case .login(let bytes)?: self = bytes.withUnsafeBytes(Self.login).map { .logIn($0) } ?? .fatal(Self.invalidRequest)
+        case .login(let bytes)?:
+            self = bytes.withUnsafeBytes(Self.login).map { .logIn($0) } ?? .fatal(Self.invalidRequest)
         case .relayedLogin(let login)?: self = .relayedLogin(login)
         case .identity(let identity)?: self = .identity(identity)
         case .runOptions(let options)?: self = .runOptions(options)

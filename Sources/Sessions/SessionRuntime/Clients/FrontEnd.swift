@@ -1,7 +1,8 @@
 package import Authentication
 package import TextProtocol
 
-/// A client's connection in one wire protocol. It turns bytes into requests, and knows nothing of roles, pools or routing.
+/// A client's connection in one wire protocol. It turns bytes into requests, and knows nothing of roles, pools or
+/// routing.
 package protocol FrontEnd: ClientPeer {
     /// Returns the next complete request, or nil if there is none. A request larger than `bytesMax` becomes an error.
     func nextRequest(bytesMax: Int) -> ClientRequest?

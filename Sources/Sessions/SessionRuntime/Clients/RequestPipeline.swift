@@ -3,9 +3,11 @@ import DequeModule
 import MySQLProtocol
 import NodeConfig
 
-/// Reads a client's requests ahead of their replies, within the limits on their number and on the memory of all clients.
+/// Reads a client's requests ahead of their replies, within the limits on their number and on the memory of all
+/// clients.
 struct RequestPipeline {
-    /// This many bytes of each client's requests are exempt from the memory limit, so that small requests are always served.
+    /// This many bytes of each client's requests are exempt from the memory limit, so that small requests are always
+    /// served.
     static let budgetExemptBytes = 16 << 10
     private static let queuedBytesMax = 1 << 20
 
@@ -15,7 +17,8 @@ struct RequestPipeline {
     private var runningRequestBytes = 0
     /// This client's share of `SharedClientState.requestBytes`.
     private var bytesChargedToBudget = 0
-    /// Reading pauses behind a queued login, because the size limit of later requests depends on whether the login succeeds.
+    /// Reading pauses behind a queued login, because the size limit of later requests depends on whether the login
+    /// succeeds.
     private var hasQueuedLogin = false
     /// Reading goes on up to this many requests, even if `limits.pipelinedRequests` is lower.
     var queuedCountMin: Int = 0
@@ -37,7 +40,8 @@ struct RequestPipeline {
     mutating func append(_ request: ClientRequest) {
         let bytes = request.byteCount
         let fits =
-            bytes <= Self.budgetExemptBytes || environment.sharedState.requestBytes - bytesChargedToBudget + bytes <= environment.allRequestBytesMax
+            bytes <= Self.budgetExemptBytes
+            || environment.sharedState.requestBytes - bytesChargedToBudget + bytes <= environment.allRequestBytesMax
         guard fits else { return appendMemoryError() }
         queuedBytes = queuedBytes + bytes
         lastReceivedNumber = lastReceivedNumber + 1
@@ -47,7 +51,8 @@ struct RequestPipeline {
 
     mutating func appendMemoryError() {
         environment.reportShortage(of: .requestMemory)
-        let reason = "the requests of all clients together take \(environment.allRequestBytesMax) bytes (limits.allRequestBytes)"
+        let reason =
+            "the requests of all clients together take \(environment.allRequestBytesMax) bytes (limits.allRequestBytes)"
         append(.malformed(ReplyError(.memoryLimit, "\(reason); this one was skipped, send it again later")))
     }
 
@@ -81,7 +86,9 @@ struct RequestPipeline {
     }
 
     /// Whether all clients' requests together exceed the memory limit, and this client's requests count toward it.
-    var isOverBudget: Bool { bytesChargedToBudget > 0 && environment.sharedState.requestBytes > environment.allRequestBytesMax }
+    var isOverBudget: Bool {
+        bytesChargedToBudget > 0 && environment.sharedState.requestBytes > environment.allRequestBytesMax
+    }
 
     mutating func dropAll() {
         queuedRequests = []

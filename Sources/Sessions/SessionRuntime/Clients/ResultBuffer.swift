@@ -40,8 +40,11 @@ final class ResultBuffer: ResultSink {
 
     func piece(_ piece: PayloadChunk) {
         let copy: [UInt8] = Array(piece.bytes)
-        store(bytes: copy.count) { [length = piece.packetBytes, isFirst = piece.isFirst, isLast = piece.isLast] client in
-            copy.withUnsafeBytes { client.piece(PayloadChunk(bytes: $0, packetBytes: length, isFirst: isFirst, isLast: isLast)) }
+        store(bytes: copy.count) {
+            [length = piece.packetBytes, isFirst = piece.isFirst, isLast = piece.isLast] client in
+            copy.withUnsafeBytes {
+                client.piece(PayloadChunk(bytes: $0, packetBytes: length, isFirst: isFirst, isLast: isLast))
+            }
         }
     }
 }

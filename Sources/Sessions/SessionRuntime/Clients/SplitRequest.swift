@@ -7,7 +7,8 @@ final class SplitRequest {
     let number: UInt64
     /// The options that a node of release 0.4.0 has sent for the whole request.
     let options: RunOptions
-    /// Whether a switchover waits for the whole request. A node of release 0.4.0 cannot send the rest of it to the next master.
+    /// Whether a switchover waits for the whole request. A node of release 0.4.0 cannot send the rest of it to the next
+    /// master.
     let delaysSwitchover: Bool
     /// Whether a statement has been answered, and the next has not begun.
     private(set) var isBetweenStatements: Bool = true

@@ -7,8 +7,11 @@ extension ControlConnection {
 
     /// Calls `done` with the other tables whose foreign keys refer to one of these.
     func findChildren(of parents: [ObjectName], done: @escaping ([ObjectName]) -> Void) {
-        let isParent: [String] = parents.map { "parent_db = \(Quoting.stringLiteral($0.database)) AND parent = \(Quoting.stringLiteral($0.name))" }
-        query("\(CascadeGraph.foreignKeysSQL) HAVING \(isParent.joined(separator: " OR ")) LIMIT \(Self.childCountMax)") { result in
+        let isParent: [String] = parents.map {
+            "parent_db = \(Quoting.stringLiteral($0.database)) AND parent = \(Quoting.stringLiteral($0.name))"
+        }
+        query("\(CascadeGraph.foreignKeysSQL) HAVING \(isParent.joined(separator: " OR ")) LIMIT \(Self.childCountMax)")
+        { result in
             done(Array(Set(((try? result.get())?.rows ?? []).map(ObjectName.init)).subtracting(parents)))
         }
     }

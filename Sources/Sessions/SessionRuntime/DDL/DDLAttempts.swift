@@ -8,21 +8,25 @@ import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// Sends a DDL statement once a `LockProbe` has found its tables free, so that other clients do not queue behind it while it waits.
+/// Sends a DDL statement once a `LockProbe` has found its tables free, so that other clients do not queue behind it
+/// while it waits.
 ///
 ///     ask for the locks ─free─► send
-///            └─► commit as the DDL would ─► ask what the account may alter ─► attempts and pauses ─► send, or raise a timeout
+///            └─► commit as the DDL would ─► ask what the account may alter ─► attempts and pauses
+///                                                                               └─► send, or raise a timeout
 ///
 /// The statement itself is sent once. To the rest of the session, it is one long statement.
 final class DDLAttempts: ResultSink {
     private static let pollMs: Int = 25
-    /// A statement that has been sent is in the server's queue after this time, so the next one on its tables may follow.
+    /// A statement that has been sent is in the server's queue after this time, so the next one on its tables may
+    /// follow.
     private static let queuedAfterMs: Int = 100
     private static let interruptedNumber: UInt32 = 1317
     /// After the check of privileges, the server finds that no column has that name, or that the table is busy.
     private static let alterableErrors: Set<UInt32> = [1091, 1205]
     /// The result does not depend on `character_set_results` or `sql_select_limit`.
-    private static let timeoutsSQL: String = "SELECT CAST(@@lock_wait_timeout AS BINARY), CAST(@@max_statement_time AS BINARY) LIMIT 1"
+    private static let timeoutsSQL: String =
+        "SELECT CAST(@@lock_wait_timeout AS BINARY), CAST(@@max_statement_time AS BINARY) LIMIT 1"
 
     private let statement: Statement
     private let tables: [ObjectName]
@@ -46,29 +50,45 @@ final class DDLAttempts: ResultSink {
     private var hasTimedOut: Bool = false
     private var timers: [TimerID] = []
 
-    /// Returns nil unless the statement is DDL on existing tables, or an `EXECUTE` of DDL, and nothing else is sent with it.
-    init?(_ local: LocalStatement, _ lease: ConnectionLease, _ stream: ReplyStream, _ scope: SessionScope, mode: LexicalMode) {
+    /// Returns nil unless the statement is DDL on existing tables, or an `EXECUTE` of DDL, and nothing else is sent
+    /// with it.
+    init?(
+        _ local: LocalStatement,
+        _ lease: ConnectionLease,
+        _ stream: ReplyStream,
+        _ scope: SessionScope,
+        mode: LexicalMode
+    ) {
         let database: String = String(decoding: lease.connection.session.database ?? [], as: UTF8.self)
         guard !local.runsUnderLock, local.unpinSQL == nil, local.transactionIDPlan == nil,
             local.classification.sessionFacts.contains(.implicitlyCommits)
         else { return nil }
         let ddl: TableDDL? = TableDDL(local.statement.sql, database: database, mode: mode)
         untimed = UntimedDDL(local.statement.sql, mode: mode, serverVersion: scope.environment.node.databaseVersion)
-        guard ddl != nil || untimed?.isDynamic == true && Self.definesOnlyTables(local.classification) else { return nil }
+        guard ddl != nil || untimed?.isDynamic == true && Self.definesOnlyTables(local.classification) else {
+            return nil
+        }
         statement = local.statement
         tables = ddl?.tables.map { ObjectName(database: $0.database, name: $0.table ?? "") } ?? []
         self.lease = lease
         self.stream = stream
         environment = scope.environment
         // The probe would wait for this session's own locks.
-        let holdsLocks: Bool = !scope.localPins.isDisjoint(with: [.tableLocks, .openHandlers, .backupStage, .backupLock])
+        let holdsLocks: Bool = !scope.localPins.isDisjoint(with: [
+            .tableLocks, .openHandlers, .backupStage, .backupLock,
+        ])
         mayHaveTemporaryTables = scope.localPins.mayHaveTemporaryTables
-        if ddl?.mayWaitAside == true, !holdsLocks, environment.settings.session.ddlAttemptMs > 0 { probe = LockProbe(environment) }
+        if ddl?.mayWaitAside == true, !holdsLocks, environment.settings.session.ddlAttemptMs > 0 {
+            probe = LockProbe(environment)
+        }
     }
 
     private static func definesOnlyTables(_ kind: Classification) -> Bool {
-        let allowed: StatementClasses = [StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.session)]
-        return kind.classes.isSubset(of: allowed) && !kind.hasCompoundStatement && !kind.sessionFacts.contains(.callsRoutine)
+        let allowed: StatementClasses = [
+            StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.session),
+        ]
+        return kind.classes.isSubset(of: allowed) && !kind.hasCompoundStatement
+            && !kind.sessionFacts.contains(.callsRoutine)
     }
 
     deinit { order.remove(ObjectIdentifier(self)) }
@@ -87,7 +107,9 @@ final class DDLAttempts: ResultSink {
             guard !isBehindAnother else { return excludeTemporary(tables[...]) }
             probe.attempt(locks[...], milliseconds: 0) { [self] isFree in
                 guard !isFree else { return sendInTurn() }
-                probe.findBlockedWriters(of: tables[...]) { [self] areBlocked in areBlocked ? sendInTurn() : excludeTemporary(tables[...]) }
+                probe.findBlockedWriters(of: tables[...]) { [self] areBlocked in
+                    areBlocked ? sendInTurn() : excludeTemporary(tables[...])
+                }
             }
         }
     }
@@ -97,7 +119,8 @@ final class DDLAttempts: ResultSink {
     /// DDL on a temporary table does not wait for the table that it hides.
     private func excludeTemporary(_ unchecked: ArraySlice<ObjectName>) {
         guard mayHaveTemporaryTables, let table = unchecked.first, lease.isActive else { return prepareToWait() }
-        lease.connection.query("SET STATEMENT lock_wait_timeout=0 FOR SHOW CREATE TABLE \(table.quoted)") { [self] result in
+        lease.connection.query("SET STATEMENT lock_wait_timeout=0 FOR SHOW CREATE TABLE \(table.quoted)") {
+            [self] result in
             let isPermanent: Bool = ((try? result.get())?.rows.first?.last ?? nil)?.hasPrefix("CREATE TABLE ") == true
             isPermanent ? excludeTemporary(unchecked.dropFirst()) : sendInTurn()
         }
@@ -110,14 +133,17 @@ final class DDLAttempts: ResultSink {
         let parsed: ReplyEnd = ReplyEnd { [self] result in
             guard case .success = result, lease.isActive else { return sendInTurn() }
             lease.commit { [self] result in
-                do throws(DatabaseError) { stream.gtid = try result.get().position?.gtid ?? stream.gtid } catch { return giveUp(error) }
+                do throws(DatabaseError) { stream.gtid = try result.get().position?.gtid ?? stream.gtid } catch {
+                    return giveUp(error)
+                }
                 keepAlterable(locks[...], kept: [])
             }
         }
         lease.connection.execute(statement.sql, as: .preparation, parsed)
     }
 
-    /// The probe waits only for tables that the session could lock itself. No column's name ends with a space, so this statement always fails.
+    /// The probe waits only for tables that the session could lock itself. No column's name ends with a space, so this
+    /// statement always fails.
     private func keepAlterable(_ unchecked: ArraySlice<LockProbe.Lock>, kept: [LockProbe.Lock]) {
         guard lease.isActive else { return giveUp(.closed) }
         guard let lock = unchecked.first else {
@@ -126,18 +152,25 @@ final class DDLAttempts: ResultSink {
             return mayAlterTarget ? readTimeouts { [self] in wait() } : sendInTurn()
         }
         lease.connection.query("ALTER TABLE \(lock.table.quoted) NOWAIT DROP COLUMN ` `") { [self] result in
-            let isAlterable: Bool = if case .failure(let error) = result { Self.alterableErrors.contains(error.number) } else { false }
+            let isAlterable: Bool =
+                if case .failure(let error) = result { Self.alterableErrors.contains(error.number) } else { false }
             keepAlterable(unchecked.dropFirst(), kept: kept + (isAlterable ? [lock] : []))
         }
     }
 
     private func readTimeouts(_ done: @escaping () -> Void) {
         lease.connection.query(Self.timeoutsSQL) { [self] result in
-            let milliseconds: [Int] = ((try? result.get())?.rows.first ?? []).compactMap { Double($0 ?? "").map { Int(($0 * 1000).rounded(.up)) } }
+            let milliseconds: [Int] = ((try? result.get())?.rows.first ?? []).compactMap {
+                Double($0 ?? "").map { Int(($0 * 1000).rounded(.up)) }
+            }
             if milliseconds.count == 2 {
                 statementMs = milliseconds[1]
                 schedule = AttemptSchedule(
-                    attemptMs: environment.settings.session.ddlAttemptMs, lockWaitMs: milliseconds[0], statementMs: statementMs, beganMs: beganMs)
+                    attemptMs: environment.settings.session.ddlAttemptMs,
+                    lockWaitMs: milliseconds[0],
+                    statementMs: statementMs,
+                    beganMs: beganMs
+                )
             }
             done()
         }
@@ -203,11 +236,14 @@ final class DDLAttempts: ResultSink {
         needsTimeout ? readTimeouts { [self] in if !endIfCancelled() { send() } } : send()
     }
 
-    /// The server's timer would kill the statement at any moment, so the node keeps the time if that is unsafe. See `DDLKill`.
+    /// The server's timer would kill the statement at any moment, so the node keeps the time if that is unsafe. See
+    /// `DDLKill`.
     private func send() {
         precondition(!exchange(&wasSent, with: true), "DDL is sent once")
         var sql: [UInt8] = statement.sql
-        timers = [environment.loop.after(milliseconds: Self.queuedAfterMs) { [self] in order.remove(ObjectIdentifier(self)) }]
+        timers = [
+            environment.loop.after(milliseconds: Self.queuedAfterMs) { [self] in order.remove(ObjectIdentifier(self)) }
+        ]
         let limitMs: Int = untimed?.ownLimitMs ?? statementMs
         if let untimed, mayHaveChildren, limitMs > 0 {
             sql = untimed.sql
@@ -221,12 +257,17 @@ final class DDLAttempts: ResultSink {
         lease.connection.execute(sql, as: statement.form, self)
     }
 
-    private func signalStatementTimeout() { signal(1969, "70100", "Query execution was interrupted (max_statement_time exceeded)") }
+    private func signalStatementTimeout() {
+        signal(1969, "70100", "Query execution was interrupted (max_statement_time exceeded)")
+    }
 
     /// The server raises the error, so that `SHOW WARNINGS` has it too.
     private func signal(_ number: UInt32, _ state: String, _ message: String) {
         stopWaiting()
-        lease.connection.execute(Array("SIGNAL SQLSTATE '\(state)' SET MYSQL_ERRNO = \(number), MESSAGE_TEXT = '\(message)'".utf8), self)
+        lease.connection.execute(
+            Array("SIGNAL SQLSTATE '\(state)' SET MYSQL_ERRNO = \(number), MESSAGE_TEXT = '\(message)'".utf8),
+            self
+        )
     }
 
     // MARK: The reply
@@ -241,7 +282,8 @@ final class DDLAttempts: ResultSink {
     }
 
     func failed(_ error: DatabaseError) {
-        let wasTimeout: Bool = exchange(&hasTimedOut, with: false) && error.number == Self.interruptedNumber && lease.isActive
+        let wasTimeout: Bool =
+            exchange(&hasTimedOut, with: false) && error.number == Self.interruptedNumber && lease.isActive
         wasTimeout ? signalStatementTimeout() : giveUp(error)
     }
 

@@ -4,9 +4,9 @@ import SchemaCatalog
 
 /// Finds the moment at which a statement that may be DDL can be killed.
 ///
-/// When InnoDB commits DDL, it waits for the metadata locks of the tables that refer to the changed one. A kill does not end that wait. The server
-/// completes the change afterwards, but reports the kill and logs nothing. A kill is therefore held back while the statement is in that wait, or
-/// could enter it before the kill arrives.
+/// When InnoDB commits DDL, it waits for the metadata locks of the tables that refer to the changed one. A kill does
+/// not end that wait. The server completes the change afterwards, but reports the kill and logs nothing. A kill is
+/// therefore held back while the statement is in that wait, or could enter it before the kill arrives.
 struct DDLKill {
     private static let pollMs: Int = 50
     private static let lockedError: UInt32 = 1205
@@ -28,11 +28,19 @@ struct DDLKill {
     private func mayWaitInCommit(_ done: @escaping (Bool) -> Void) {
         let fields: String = "DB, LEFT(INFO, 65536), STATE = 'Waiting for table metadata lock'"
         // A change that copies its table survives such a kill.
-        connection.query("SELECT \(fields) FROM information_schema.PROCESSLIST WHERE ID = \(threadID) AND STATE <> 'copy to tmp table'") { result in
+        connection.query(
+            """
+            SELECT \(fields) FROM information_schema.PROCESSLIST WHERE ID = \(threadID) AND STATE <> 'copy to tmp \
+            table'
+            """
+        ) { result in
             let row: [String?] = (try? result.get())?.rows.first ?? [nil, nil, nil]
-            let tables: [ObjectName] = Array(Set(DefinitionScope.changed(byRunning: row[1] ?? "", database: row[0] ?? "").compactMap(\.table)))
+            let tables: [ObjectName] = Array(
+                Set(DefinitionScope.changed(byRunning: row[1] ?? "", database: row[0] ?? "").compactMap(\.table))
+            )
             guard row[2] == "1" else { return hasLockedChild(tables, done) }
-            // A statement that still waits for its own table can be killed. Only a granted exclusive lock keeps SHOW CREATE out.
+            // A statement that still waits for its own table can be killed. Only a granted exclusive lock keeps SHOW
+            // CREATE out.
             findLocked(among: tables[...], by: { "SHOW CREATE TABLE \($0)" }, done: { hasLockedChild($0, done) })
         }
     }
@@ -45,11 +53,14 @@ struct DDLKill {
     }
 
     private func findLocked(
-        among tables: ArraySlice<ObjectName>, by statement: @escaping (String) -> String, done: @escaping ([ObjectName]) -> Void
+        among tables: ArraySlice<ObjectName>,
+        by statement: @escaping (String) -> String,
+        done: @escaping ([ObjectName]) -> Void
     ) {
         guard let table = tables.first else { return done([]) }
         connection.query("SET STATEMENT lock_wait_timeout=0 FOR \(statement(table.quoted))") { result in
-            let isLocked: Bool = if case .failure(let error) = result { error.number == Self.lockedError } else { false }
+            let isLocked: Bool =
+                if case .failure(let error) = result { error.number == Self.lockedError } else { false }
             findLocked(among: tables.dropFirst(), by: statement) { done($0 + (isLocked ? [table] : [])) }
         }
     }

@@ -1,6 +1,7 @@
 import Synchronization
 
-/// Keeps the DDL statements on one table in the order of their arrival, which the server's queue cannot do for one that waits outside it.
+/// Keeps the DDL statements on one table in the order of their arrival, which the server's queue cannot do for one that
+/// waits outside it.
 final class DDLOrder: Sendable {
     private struct Entry {
         let id: ObjectIdentifier
@@ -11,7 +12,9 @@ final class DDLOrder: Sendable {
 
     private let entries: Mutex<[Entry]> = Mutex([])
 
-    func add(_ id: ObjectIdentifier, tables: Set<String>) { entries.withLock { $0.append(Entry(id: id, tables: tables)) } }
+    func add(_ id: ObjectIdentifier, tables: Set<String>) {
+        entries.withLock { $0.append(Entry(id: id, tables: tables)) }
+    }
 
     func remove(_ id: ObjectIdentifier) { entries.withLock { $0.removeAll { $0.id == id } } }
 

@@ -1,9 +1,11 @@
 import MariaDBConnector
 import SchemaCatalog
 
-/// Takes the locks that a DDL statement would wait for, and releases them at once. Its statements can change nothing, so a timeout may end them.
+/// Takes the locks that a DDL statement would wait for, and releases them at once. Its statements can change nothing,
+/// so a timeout may end them.
 ///
-/// It has a connection of its own, under the node's account. Any error but a timeout counts as a free lock, so the DDL then gets the server's answer.
+/// It has a connection of its own, under the node's account. Any error but a timeout counts as a free lock, so the DDL
+/// then gets the server's answer.
 final class LockProbe {
     enum Lock: Hashable {
         /// The exclusive metadata lock of a table that the statement names.
@@ -39,7 +41,9 @@ final class LockProbe {
         connection = ControlConnection(environment.loop, isLogged: false, reconnects: false)
         var target: DatabaseTarget? = environment.administratorConnection.target
         // With autocommit on, LOCK TABLES would take no lock in InnoDB.
-        target?.setupStatements.append("SET SESSION autocommit=0, innodb_table_locks=1, lock_wait_timeout=3600, innodb_lock_wait_timeout=3600")
+        target?.setupStatements.append(
+            "SET SESSION autocommit=0, innodb_table_locks=1, lock_wait_timeout=3600, innodb_lock_wait_timeout=3600"
+        )
         connection.setTarget(target)
         connection.query("SELECT CONNECTION_ID()") { [weak self] in self?.threadID = try? $0.get().firstField }
     }
@@ -49,19 +53,22 @@ final class LockProbe {
         connection.setTarget(nil)
     }
 
-    /// Tries the locks one after another, so that it never holds one while it waits. Calls `done` with whether it has got them all.
+    /// Tries the locks one after another, so that it never holds one while it waits. Calls `done` with whether it has
+    /// got them all.
     ///
     /// - Parameter milliseconds: the longest wait for each. With 0, no other client can queue behind the probe.
     func attempt(_ locks: ArraySlice<Lock>, milliseconds: Int, done: @escaping (Bool) -> Void) {
         guard let lock = locks.first else { return done(true) }
         let limit: String =
-            milliseconds == 0 ? "lock_wait_timeout=0, innodb_lock_wait_timeout=0" : "max_statement_time=\(Double(milliseconds) / 1000)"
+            milliseconds == 0
+            ? "lock_wait_timeout=0, innodb_lock_wait_timeout=0" : "max_statement_time=\(Double(milliseconds) / 1000)"
         run("SET STATEMENT \(limit) FOR \(lock.sql)") { [self] isBlocked in
             isBlocked ? done(false) : attempt(locks.dropFirst(), milliseconds: milliseconds, done: done)
         }
     }
 
-    /// Calls `done` with whether the writers of one of the tables wait anyway, as they do under another session's LOCK TABLES.
+    /// Calls `done` with whether the writers of one of the tables wait anyway, as they do under another session's LOCK
+    /// TABLES.
     func findBlockedWriters(of tables: ArraySlice<ObjectName>, done: @escaping (Bool) -> Void) {
         guard let table = tables.first else { return done(false) }
         run("SELECT 1 FROM \(table.quoted) LIMIT 0 FOR UPDATE NOWAIT") { [self] isBlocked in
@@ -72,9 +79,9 @@ final class LockProbe {
     /// Calls `done` with whether a transaction or a statement has been open for that long.
     func findOldBlocker(seconds: Int, done: @escaping (Bool) -> Void) {
         let sql: String = """
-            SET STATEMENT time_zone='SYSTEM' FOR SELECT \
-            EXISTS (SELECT 1 FROM information_schema.INNODB_TRX WHERE trx_started < NOW() - INTERVAL \(seconds) SECOND) \
-            OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Query', 'Execute') AND TIME >= \(seconds))
+            SET STATEMENT time_zone='SYSTEM' FOR SELECT EXISTS (SELECT 1 FROM information_schema.INNODB_TRX WHERE \
+            trx_started < NOW() - INTERVAL \(seconds) SECOND) OR EXISTS (SELECT 1 FROM information_schema.PROCESSLIST \
+            WHERE COMMAND IN ('Query', 'Execute') AND TIME >= \(seconds))
             """
         connection.query(sql) { done((try? $0.get())?.firstField != "0") }
     }
@@ -84,7 +91,11 @@ final class LockProbe {
         connection.query(sql) { [self] result in
             isWaiting = false
             connection.runInOrder(["UNLOCK TABLES", "ROLLBACK"]) { _ in
-                if case .failure(let error) = result { done(Self.blockedErrors.contains(error.number)) } else { done(false) }
+                if case .failure(let error) = result {
+                    done(Self.blockedErrors.contains(error.number))
+                } else {
+                    done(false)
+                }
             }
         }
     }

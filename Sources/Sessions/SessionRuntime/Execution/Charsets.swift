@@ -20,7 +20,9 @@ struct LexicalModeCache {
     /// It is nil if the session has the default mode.
     private var mode: LexicalMode?
 
-    mutating func mode(of connection: MariaDBConnection, default defaultMode: @autoclosure () -> LexicalMode) -> LexicalMode {
+    mutating func mode(of connection: MariaDBConnection, default defaultMode: @autoclosure () -> LexicalMode)
+        -> LexicalMode
+    {
         let reported: ReportedSession = connection.session
         guard reported !== session || reported.changeCount != changeCount else { return mode ?? defaultMode() }
         session = reported

@@ -1,6 +1,7 @@
 import EventLoop
 
-/// Keeps a session from being parked between the statements of one request, so that each finds the warnings of those before it.
+/// Keeps a session from being parked between the statements of one request, so that each finds the warnings of those
+/// before it.
 final class ConnectionHold {
     /// The node that splits the request may end it early, and does not say so.
     private static let holdMsMax: Int = 1000

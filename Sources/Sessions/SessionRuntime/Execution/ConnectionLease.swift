@@ -6,10 +6,13 @@ import NodeConfig
 import SessionMachine
 import StatementGate
 
-/// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
+/// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers
+/// are dropped.
 final class ConnectionLease {
     /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
-    static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
+    static let commitWaitStates: Set<String> = [
+        "Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit",
+    ]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checksPerAckTimeout = 4
     private static let killRepeatMs: Int = 100
@@ -22,7 +25,8 @@ final class ConnectionLease {
     /// The connection's variables before the statement, by which the node sees whether a routine changed any.
     var variablesBefore: [String: String] = [:]
     var sqlModeBefore: String?
-    /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a check.
+    /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a
+    /// check.
     private(set) var wasInterrupted: Bool = false
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
@@ -45,14 +49,19 @@ final class ConnectionLease {
     var hasChangedVariables: Bool { !changedVariableNames.isEmpty }
 
     var changedVariableNames: [String] {
-        let own: Set<String> = ["last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2"]
-        return connection.session.variables.compactMap { !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil }
+        let own: Set<String> = [
+            "last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2",
+        ]
+        return connection.session.variables.compactMap {
+            !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil
+        }
     }
 
     /// Returns the error for a statement that must no longer be sent, after the checks that it has waited for.
     func cancellation(of statement: LocalStatement) -> ReplyError? {
         if wasInterrupted, statement.classification.transactionVerb == nil { return .interrupted }
-        return statement.pendingDDL?.isExpired == true ? ReplyError(.notReady, "this was not run, because the database has restarted") : nil
+        return statement.pendingDDL?.isExpired == true
+            ? ReplyError(.notReady, "this was not run, because the database has restarted") : nil
     }
 
     /// Kills the statement, unless its commit already waits for the quorum.
@@ -67,17 +76,22 @@ final class ConnectionLease {
 
     private func whenKillIsSafe(_ stream: ReplyStream, _ kill: @escaping () -> Void) {
         guard mayDefine else { return kill() }
-        DDLKill(environment: environment, threadID: connection.connectionID).whenSafe { if !stream.isFinished { kill() } }
+        DDLKill(environment: environment, threadID: connection.connectionID).whenSafe {
+            if !stream.isFinished { kill() }
+        }
     }
 
-    /// A routine's handler or `DO SLEEP()` absorbs an interruption, but not this. It is SOFT, so a commit keeps waiting for the quorum.
+    /// A routine's handler or `DO SLEEP()` absorbs an interruption, but not this. It is SOFT, so a commit keeps waiting
+    /// for the quorum.
     func killConnection() {
-        let kill: () -> Void = { [self] in environment.administratorConnection.query("KILL SOFT \(connection.connectionID)") { _ in } }
+        let kill: () -> Void = { [self] in
+            environment.administratorConnection.query("KILL SOFT \(connection.connectionID)") { _ in }
+        }
         if let replyStream { whenKillIsSafe(replyStream, kill) } else { kill() }
     }
 
-    /// A KILL names the connection, and hits whatever that runs when it arrives. The next request therefore waits for it.
-    /// The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
+    /// A KILL names the connection, and hits whatever that runs when it arrives. The next request therefore waits for
+    /// it. The server ignores a KILL that arrives before it has read the whole statement, so such a KILL is repeated.
     private func sendKill(to stream: ReplyStream?, mayOvertake: Bool) {
         let isSending: Bool = connection.hasUnsentBytes
         let release: () -> Void = connection.holdRequests(millisecondsMax: Self.killWaitMsMax)
@@ -85,7 +99,9 @@ final class ConnectionLease {
             release()
             guard let stream, mayOvertake || isSending else { return }
             environment.loop.after(milliseconds: Self.killRepeatMs) { [self] in
-                if connection.isOpen, !stream.isFinished { whenKillIsSafe(stream) { [self] in sendKill(to: stream, mayOvertake: isSending) } }
+                if connection.isOpen, !stream.isFinished {
+                    whenKillIsSafe(stream) { [self] in sendKill(to: stream, mayOvertake: isSending) }
+                }
             }
         }
     }
@@ -101,7 +117,9 @@ final class ConnectionLease {
         connection.query(sql) { [self] in if isActive { done($0) } }
     }
 
-    func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
+    func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        query(Array(sql.utf8), done: done)
+    }
 
     func use(database: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.use(database: database) { [self] in if isActive { done($0) } }
@@ -109,18 +127,24 @@ final class ConnectionLease {
 
     // MARK: Commits
 
-    /// Commits the open transaction. `done` is called even after the lease has ended, because the node must still record the commit.
+    /// Commits the open transaction. `done` is called even after the lease has ended, because the node must still
+    /// record the commit.
     func commit(done: @escaping (Result<ResultEnd, DatabaseError>) -> Void) {
         connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), ReplyEnd(done))
     }
 
-    /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs` without progress.
+    /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs` without
+    /// progress.
     func awaitQuorum(_ position: Position, done: @escaping (ReplyError?) -> Void) {
         guard environment.commitsWaitForQuorum, environment.appliedPosition.value < position else { return done(nil) }
-        let (timeoutMs, progress): (Int, Int) = (environment.settings.replication.ackTimeoutMs, environment.appliedPosition.quorumProgress)
-        quorumWait = environment.appliedPosition.wait(for: position, milliseconds: timeoutMs, on: environment.loop) { [self] isHeld in
+        let (timeoutMs, progress): (Int, Int) = (
+            environment.settings.replication.ackTimeoutMs, environment.appliedPosition.quorumProgress
+        )
+        quorumWait = environment.appliedPosition.wait(for: position, milliseconds: timeoutMs, on: environment.loop) {
+            [self] isHeld in
             quorumWait = nil
-            if !isHeld, environment.commitsWaitForQuorum, environment.appliedPosition.quorumLimit ?? position < position,
+            if !isHeld, environment.commitsWaitForQuorum,
+                environment.appliedPosition.quorumLimit ?? position < position,
                 progress != environment.appliedPosition.quorumProgress
             {
                 return awaitQuorum(position, done: done)
@@ -129,12 +153,14 @@ final class ConnectionLease {
         }
     }
 
-    /// Advances the applied position to the end of the master's binlog, and then calls `done` unless the lease has ended.
+    /// Advances the applied position to the end of the master's binlog, and then calls `done` unless the lease has
+    /// ended.
     func refreshAppliedPosition(done: @escaping () -> Void) {
         let generation = environment.appliedPosition.generation
         environment.administratorConnection.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
-            if case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), environment.role == .master,
-                environment.appliedPosition.generation == generation, !environment.commitsWaitForQuorum
+            if case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""),
+                environment.role == .master, environment.appliedPosition.generation == generation,
+                !environment.commitsWaitForQuorum
             {
                 environment.appliedPosition.recordPolledPosition(to: position)
             }
@@ -145,27 +171,44 @@ final class ConnectionLease {
     func noQuorumError(_ position: Position, hadState: Bool = false) -> ReplyError {
         let timeoutMs = environment.settings.replication.ackTimeoutMs
         let state = "; the session's settings and state are gone, and it was reset"
-        let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"
+        let message =
+            """
+            not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) \
+            tells when it does
+            """
         return ReplyError(.noQuorum, message + (hadState ? state : ""))
     }
 
-    /// Calls `timedOut` if one commit of the statement has waited for `replication.ackTimeoutMs` for a quorum that makes no progress. A
-    /// statement that merely runs long, or a routine that commits many times, does not time out.
+    /// Calls `timedOut` if one commit of the statement has waited for `replication.ackTimeoutMs` for a quorum that
+    /// makes no progress. A statement that merely runs long, or a routine that commits many times, does not time out.
     ///
-    /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
-    func scheduleCommitTimeoutCheck(elapsedMs: Int = 0, seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
+    /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it
+    ///   since.
+    func scheduleCommitTimeoutCheck(
+        elapsedMs: Int = 0,
+        seen: (position: Position, checks: Int)? = nil,
+        timedOut: @escaping (Position) -> Void
+    ) {
         let progress: Int = environment.appliedPosition.quorumProgress
-        commitCheckTimer = environment.loop.after(milliseconds: Self.commitCheckIntervalMs(environment) - elapsedMs) { [self] in
+        commitCheckTimer = environment.loop.after(milliseconds: Self.commitCheckIntervalMs(environment) - elapsedMs) {
+            [self] in
             let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
-            environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
+            environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") {
+                [self] result in
                 guard commitCheckTimer != nil else { return }
                 guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""),
                     let held = environment.appliedPosition.quorumLimit,
-                    Self.commitWaitStates.contains(found["state"] ?? ""), position > held, progress == environment.appliedPosition.quorumProgress
+                    Self.commitWaitStates.contains(found["state"] ?? ""), position > held,
+                    progress == environment.appliedPosition.quorumProgress
                 else { return scheduleCommitTimeoutCheck(timedOut: timedOut) }
                 let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)
-                // The commit's own position is unknown until it completes, so the end of the binlog is reported as an upper bound.
-                if now.1 >= Self.checksPerAckTimeout { timedOut(position) } else { scheduleCommitTimeoutCheck(seen: now, timedOut: timedOut) }
+                // The commit's own position is unknown until it completes, so the end of the binlog is reported as an
+                // upper bound.
+                if now.1 >= Self.checksPerAckTimeout {
+                    timedOut(position)
+                } else {
+                    scheduleCommitTimeoutCheck(seen: now, timedOut: timedOut)
+                }
             }
         }
     }

@@ -4,10 +4,11 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// The warnings and errors of a connection, which the node has read before they were replaced. No connection can be given them, so the node
-/// answers the questions about them itself.
+/// The warnings and errors of a connection, which the node has read before they were replaced. No connection can be
+/// given them, so the node answers the questions about them itself.
 ///
-/// A warning of the node's own stands for them in the connection. A statement that would have replaced them replaces that marker.
+/// A warning of the node's own stands for them in the connection. A statement that would have replaced them replaces
+/// that marker.
 final class CopiedConditions: ResultSink {
     private static let bytesMax: Int = 64 << 10
     private static let errorLevel: [UInt8] = [5] + "Error".utf8
@@ -26,9 +27,15 @@ final class CopiedConditions: ResultSink {
     /// The requests that are sent later run after the reading, which overwrites `ROW_COUNT()`.
     init(of connection: MariaDBConnection, earlier: CopiedConditions?) {
         connection.execute(Array("SHOW WARNINGS".utf8), self)
-        connection.query("VALUES (\(Self.countNames.map { "CAST(@@\($0) AS BINARY)" }.joined(separator: ", "))) LIMIT 1") { [self] result in
-            if let earlier, rows.count == 1, rows[0].suffix(Self.marker.utf8.count).elementsEqual(Self.marker.utf8) { return adopt(earlier) }
-            for (name, value) in zip(Self.countNames, (try? result.get())?.rows.first ?? []) { counts[name] = value.flatMap { Int64($0) } }
+        connection.query(
+            "VALUES (\(Self.countNames.map { "CAST(@@\($0) AS BINARY)" }.joined(separator: ", "))) LIMIT 1"
+        ) { [self] result in
+            if let earlier, rows.count == 1, rows[0].suffix(Self.marker.utf8.count).elementsEqual(Self.marker.utf8) {
+                return adopt(earlier)
+            }
+            for (name, value) in zip(Self.countNames, (try? result.get())?.rows.first ?? []) {
+                counts[name] = value.flatMap { Int64($0) }
+            }
         }
     }
 
@@ -60,7 +67,8 @@ final class CopiedConditions: ResultSink {
         return true
     }
 
-    /// The level and the code each have one byte for their length. The binary form has a header, a bitmap of NULLs, and four bytes for the code.
+    /// The level and the code each have one byte for their length. The binary form has a header, a bitmap of NULLs, and
+    /// four bytes for the code.
     private static func binaryRow(_ text: [UInt8]) -> [UInt8] {
         let level: ArraySlice<UInt8> = text.prefix(1 + Int(text.first ?? 0))
         let rest: ArraySlice<UInt8> = text.dropFirst(level.count)
@@ -73,13 +81,15 @@ final class CopiedConditions: ResultSink {
     func substituting(in statement: Statement, mode: LexicalMode) -> Statement? {
         if SQLText.firstWords(2, of: statement.sql) == "SHOW COUNT" {
             let name: String =
-                SessionFunctions.identifiers(in: statement.sql, mode: mode)?.contains("errors") == true ? "error_count" : "warning_count"
+                SessionFunctions.identifiers(in: statement.sql, mode: mode)?.contains("errors") == true
+                ? "error_count" : "warning_count"
             let query: String? = counts[name].map { "SELECT CAST(\($0) AS UNSIGNED) AS `@@session.\(name)`" }
             return query.map { Statement(Array($0.utf8), statement.classification, form: statement.form) }
         }
         var functions: SessionFunctions = SessionFunctions()
         functions.counts = counts
-        let sql: [UInt8] = functions.substituting(in: statement.sql, statement.classification, mode: mode) ?? statement.sql
+        let sql: [UInt8] =
+            functions.substituting(in: statement.sql, statement.classification, mode: mode) ?? statement.sql
         let isAnswerable: Bool = !EarlierValues(sql, statement.classification, mode: mode).counts.contains(.conditions)
         return isAnswerable ? Statement(sql, statement.classification, form: statement.form) : nil
     }

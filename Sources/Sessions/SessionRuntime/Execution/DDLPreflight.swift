@@ -6,7 +6,8 @@ import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// Checks on the master that a DDL statement will have the same result on every node. That can depend on a table's rows and keys.
+/// Checks on the master that a DDL statement will have the same result on every node. That can depend on a table's rows
+/// and keys.
 struct DDLPreflight {
     enum Verdict {
         case allowed
@@ -28,10 +29,15 @@ struct DDLPreflight {
     func addingEngineClause(_ statement: Statement) -> Statement {
         let engines = SessionVariables.defaultEngineNames.compactMap { connection.session.variables[$0] }
         guard let offset = statement.classification.determinism.engineInsertionOffset,
-            let engine = engines.first(where: { environment.defaults.variableDefaults.differs("default_storage_engine", $0) })
+            let engine = engines.first(where: {
+                environment.defaults.variableDefaults.differs("default_storage_engine", $0)
+            })
         else { return statement }
         var sql = statement.sql
-        sql.insert(contentsOf: Array(" ENGINE=".utf8) + SQLText.quoted(name: Array(engine.utf8)) + [UInt8(ascii: " ")], at: offset)
+        sql.insert(
+            contentsOf: Array(" ENGINE=".utf8) + SQLText.quoted(name: Array(engine.utf8)) + [UInt8(ascii: " ")],
+            at: offset
+        )
         return Statement(sql, statement.classification, form: statement.form)
     }
 
@@ -46,7 +52,9 @@ struct DDLPreflight {
         let refusal = Self.refusal(condition.failureReason)
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
-            guard conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName }) else { return done(refusal) }
+            guard conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName }) else {
+                return done(refusal)
+            }
             checkRowsUnderLock(condition, done: done)
         }
     }
@@ -56,15 +64,25 @@ struct DDLPreflight {
     }
 
     /// Uses the administrator's connection, because the client may not see all columns. A missing table has none.
-    private func checkColumns(_ condition: TablePrecondition, _ changes: [ColumnChange], _ done: @escaping (NondeterminismReason?) -> Void) {
+    private func checkColumns(
+        _ condition: TablePrecondition,
+        _ changes: [ColumnChange],
+        _ done: @escaping (NondeterminismReason?) -> Void
+    ) {
         let schema =
             condition.database.map { SQLText.hexLiteral($0, in: connection.charset) }
             ?? SQLText.hexLiteral(connection.session.database ?? [], in: "utf8mb4")
-        let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))"
+        let place =
+            "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))"
         environment.administratorConnection.readTables(TableQuery(where: place, [.columns, .indexes])) { result in
             guard lease.isActive else { return }
-            guard let columns = (try? result.get())?.flatMap(\.tableColumns) else { return done(condition.failureReason) }
-            done(changes.isEmpty ? ColumnHazards(columns).reasons.first?.reason : ColumnHazards.added(by: changes, to: columns))
+            guard let columns = (try? result.get())?.flatMap(\.tableColumns) else {
+                return done(condition.failureReason)
+            }
+            done(
+                changes.isEmpty
+                    ? ColumnHazards(columns).reasons.first?.reason : ColumnHazards.added(by: changes, to: columns)
+            )
         }
     }
 
@@ -72,11 +90,18 @@ struct DDLPreflight {
     private func evaluate(_ condition: TablePrecondition, done: @escaping (Bool?) -> Void) {
         if condition.requirement == .hasNoReferencedTables { return checkNoForeignKeyReferences(condition, done) }
         let needsPermanent = condition.requirement == .isPermanent
-        guard pins.mayHaveTemporaryTables else { return needsPermanent ? done(true) : checkTableMetadata(condition, done) }
+        guard pins.mayHaveTemporaryTables else {
+            return needsPermanent ? done(true) : checkTableMetadata(condition, done)
+        }
         lease.query(Array("SHOW CREATE TABLE ".utf8) + condition.quotedTableName) { result in
-            let isTemporary = (try? result.get())?.rows.first?.last.flatMap { $0 }?.hasPrefix("CREATE TEMPORARY ") ?? false
+            let isTemporary =
+                (try? result.get())?.rows.first?.last.flatMap { $0 }?.hasPrefix("CREATE TEMPORARY ") ?? false
             // DDL on a temporary table is not replicated.
-            if needsPermanent || isTemporary { done(needsPermanent != isTemporary) } else { checkTableMetadata(condition, done) }
+            if needsPermanent || isTemporary {
+                done(needsPermanent != isTemporary)
+            } else {
+                checkTableMetadata(condition, done)
+            }
         }
     }
 
@@ -91,7 +116,9 @@ struct DDLPreflight {
     /// Uses the administrator's connection, because the client may not see all databases.
     private func checkNoForeignKeyReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         let schema = SQLText.hexLiteral(condition.database ?? [], in: connection.charset)
-        environment.administratorConnection.query("\(CascadeGraph.foreignKeysSQL) HAVING parent_db = CONVERT(\(schema) USING utf8mb4) LIMIT 1") {
+        environment.administratorConnection.query(
+            "\(CascadeGraph.foreignKeysSQL) HAVING parent_db = CONVERT(\(schema) USING utf8mb4) LIMIT 1"
+        ) {
             if lease.isActive { done((try? $0.get())?.rows.isEmpty == true) }
         }
     }
@@ -100,9 +127,14 @@ struct DDLPreflight {
     private func checkRowsUnderLock(_ condition: TablePrecondition, done: @escaping (Verdict) -> Void) {
         let refusal: Verdict = Self.refusal(condition.failureReason)
         guard !pins.contains(.tableLocks) else {
-            // The pin may have outlived the locks. If they are still there, the statement succeeds only if they cover the table.
-            return lease.query(Array("SELECT 1 FROM ".utf8) + condition.quotedTableName + Array(" AS ddbnode_unlocked LIMIT 0".utf8)) { probe in
-                guard case .failure(let error) = probe, error.number == Self.notLockedErrorNumber else { return done(refusal) }
+            // The pin may have outlived the locks. If they are still there, the statement succeeds only if they cover
+            // the table.
+            return lease.query(
+                Array("SELECT 1 FROM ".utf8) + condition.quotedTableName + Array(" AS ddbnode_unlocked LIMIT 0".utf8)
+            ) { probe in
+                guard case .failure(let error) = probe, error.number == Self.notLockedErrorNumber else {
+                    return done(refusal)
+                }
                 checkRows(condition) { done($0 ? .allowed : refusal) }
             }
         }
@@ -121,8 +153,10 @@ struct DDLPreflight {
         lease.query(condition.metadataQuery(connection.charset)) { metadata in
             guard case .success(let shape) = metadata else { return done(false) }
             let sqlMode: String = connection.session.sqlMode ?? environment.defaults.sqlMode
-            let keepsZero: Bool = shape["keeps_zero"] == "1" || condition.hasSessionSQLMode && sqlMode.contains("NO_AUTO_VALUE_ON_ZERO")
-            lease.query(condition.offendingRowQuery(isVersioned: shape["versioned"] == "1", keepsZero: keepsZero)) { result in
+            let keepsZero: Bool =
+                shape["keeps_zero"] == "1" || condition.hasSessionSQLMode && sqlMode.contains("NO_AUTO_VALUE_ON_ZERO")
+            lease.query(condition.offendingRowQuery(isVersioned: shape["versioned"] == "1", keepsZero: keepsZero)) {
+                result in
                 done((try? result.get())?.rows.isEmpty == true)
             }
         }
@@ -131,21 +165,29 @@ struct DDLPreflight {
 
 extension TablePrecondition {
     /// The quoted table name, qualified by its database if it has one.
-    var quotedTableName: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
+    var quotedTableName: [UInt8] {
+        (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table)
+    }
 
-    /// Returns a query for one row of table metadata. If the table does not exist, the row is missing or its engine is NULL.
+    /// Returns a query for one row of table metadata. If the table does not exist, the row is missing or its engine is
+    /// NULL.
     fileprivate func metadataQuery(_ charset: String) -> [UInt8] {
         let schema = database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
         let name = SQLText.hexLiteral(table, in: charset)
         let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(name)"
         let dropped =
             droppedKeyAndColumnNames.isEmpty
-            ? "" : " AND INDEX_NAME NOT IN (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))"
+            ? ""
+            : """
+             AND INDEX_NAME NOT IN \
+            (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))
+            """
         let droppedColumns =
             droppedKeyAndColumnNames.isEmpty
             ? ""
             : """
-             AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND COLUMN_NAME IN \
+             AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND \
+            COLUMN_NAME IN \
             (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ","))))
             """
         // The server keeps the zeros of a column that has AUTO_INCREMENT already.
@@ -154,14 +196,15 @@ extension TablePrecondition {
             AND COLUMN_NAME=\(SQLText.hexLiteral(numberedColumn ?? [], in: charset)))
             """
         let text = """
-            SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, \
-            (SELECT TABLE_TYPE='SYSTEM VERSIONED' FROM information_schema.TABLES WHERE \(place)) AS versioned, \
-            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0\(dropped)\(droppedColumns)) AS uniques, \
-            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND INDEX_TYPE='SPATIAL') AS spatial_keys, \
-            EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND COLUMN_KEY='PRI') AS is_ordered, \
-            \(numberedColumn == nil ? "0" : keepsZero) AS keeps_zero, \
-            (SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA=\(schema) AND TABLE_NAME=\(name) \
-            AND (DELETE_RULE LIKE 'SET%' OR DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE')) AS cascades
+            SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, (SELECT TABLE_TYPE='SYSTEM \
+            VERSIONED' FROM information_schema.TABLES WHERE \(place)) AS versioned, (SELECT COUNT(*) FROM \
+            information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0\(dropped)\(droppedColumns)) AS uniques, \
+            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND INDEX_TYPE='SPATIAL') AS \
+            spatial_keys, EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND COLUMN_KEY='PRI') AS \
+            is_ordered, \(numberedColumn == nil ? "0" : keepsZero) AS keeps_zero, (SELECT COUNT(*) FROM \
+            information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA=\(schema) AND TABLE_NAME=\(name) AND \
+            (DELETE_RULE LIKE 'SET%' OR DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE')) AS \
+            cascades
             """
         return Array(text.utf8)
     }
@@ -172,7 +215,8 @@ extension TablePrecondition {
     ///
     /// - Parameter keepsZero: whether 0 counts as a number. A value below 1 may become 0 in the column's new type.
     fileprivate func offendingRowQuery(isVersioned: Bool, keepsZero: Bool) -> [UInt8] {
-        let rows: [UInt8] = Array("SELECT 1 FROM ".utf8) + quotedTableName + Array((isVersioned ? " FOR SYSTEM_TIME ALL" : "").utf8)
+        let rows: [UInt8] =
+            Array("SELECT 1 FROM ".utf8) + quotedTableName + Array((isVersioned ? " FOR SYSTEM_TIME ALL" : "").utf8)
         guard let column = numberedColumn.map({ SQLText.quoted(name: $0) }) else {
             return rows + Array((requirement == .isEmpty ? " LIMIT 1" : " LIMIT 1 OFFSET 1").utf8)
         }
@@ -184,7 +228,9 @@ extension TablePrecondition {
     private var droppedKeyAndColumnNames: [[UInt8]] {
         switch requirement {
         case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
-        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns: []
+        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables,
+            .hasReplicableColumns:
+            []
         }
     }
 

@@ -12,8 +12,9 @@ import StatementGate
 
 /// Runs plain statements by a `StandingDecision`, on the connection that the session holds.
 ///
-/// It concludes only a success that changes nothing but the transaction. For any other reply, and for any event that needs to know about
-/// the running statement, `handOver` builds the state that the general path would have by then. The object then only relays the reply.
+/// It concludes only a success that changes nothing but the transaction. For any other reply, and for any event that
+/// needs to know about the running statement, `handOver` builds the state that the general path would have by then. The
+/// object then only relays the reply.
 final class DirectExecution: ResultSink {
     /// These are classes, because the compiler copies an optional struct to test it.
     private final class Run {
@@ -26,7 +27,13 @@ final class DirectExecution: ResultSink {
         let sqlModeBefore: String?
         let changeCountBefore: UInt
 
-        init(_ statement: Statement, number: UInt64, _ options: RunOptions, on connection: MariaDBConnection, probe: InsertIDProbe?) {
+        init(
+            _ statement: Statement,
+            number: UInt64,
+            _ options: RunOptions,
+            on connection: MariaDBConnection,
+            probe: InsertIDProbe?
+        ) {
             self.statement = statement
             self.number = number
             self.options = options
@@ -80,15 +87,17 @@ final class DirectExecution: ResultSink {
 
     /// Sends the statement. Returns false, and has then changed nothing, if the statement needs the general path.
     func begin(_ statement: Statement, _ route: StandingDecision.Route, number: UInt64, _ options: RunOptions) -> Bool {
-        guard let connection = driver.localExecutor.readyConnection, let reach = connections.reach(of: statement), reach.isSubset(of: .sequence),
-            mayBegin(statement, route, options)
+        guard let connection = driver.localExecutor.readyConnection, let reach = connections.reach(of: statement),
+            reach.isSubset(of: .sequence), mayBegin(statement, route, options)
         else { return false }
         let commitSQL: [UInt8]? = options.commitID.flatMap { assignCommitID($0, to: statement, on: connection) }
         guard options.commitID == nil || commitSQL != nil else { return false }
         driver.executionWillBegin(statement)
         connections.beginUse()
         driver.localExecutor.parking.statementWillRun()
-        if !reach.isEmpty, environment.role == .master { scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace) }
+        if !reach.isEmpty, environment.role == .master {
+            scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace)
+        }
         recordBeginning(on: connection)
         let probe: InsertIDProbe? = connections.makeInsertIDProbe(for: statement)
         run = Run(statement, number: number, options, on: connection, probe: probe)
@@ -96,8 +105,16 @@ final class DirectExecution: ResultSink {
         pendingCommitID = options.commitID
         if commitCheckTimer == nil, statement.classification.mayCommit { scheduleCommitCheck() }
         connections.restoreInsertID(on: connection)
-        if commitSQL == nil { connections.markCopiedConditions(in: connection) } else { connections.copyConditions(of: connection) }
-        if let commitSQL { connection.execute(commitSQL, self) } else { connection.execute(statement.sql, as: statement.form, self) }
+        if commitSQL == nil {
+            connections.markCopiedConditions(in: connection)
+        } else {
+            connections.copyConditions(of: connection)
+        }
+        if let commitSQL {
+            connection.execute(commitSQL, self)
+        } else {
+            connection.execute(statement.sql, as: statement.form, self)
+        }
         probe?.send(on: connection)
         return true
     }
@@ -106,32 +123,44 @@ final class DirectExecution: ResultSink {
     private func mayBegin(_ statement: Statement, _ route: StandingDecision.Route, _ options: RunOptions) -> Bool {
         let shared: SharedClientState = environment.sharedState
         guard environment.hasNoCountReaders || !CallersCountCheck.mayMissCounts(options, scope) else { return false }
-        if case .localRead(let lastWrite) = route { return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value }
+        if case .localRead(let lastWrite) = route {
+            return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value
+        }
         guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
         guard statement.classification.isWrite else { return true }
-        return !shared.writeGate.isThrottling && !shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false)
+        return !shared.writeGate.isThrottling
+            && !shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false)
     }
 
     /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
-    private func assignCommitID(_ id: TransactionID, to statement: Statement, on connection: MariaDBConnection) -> [UInt8]? {
-        guard statement.classification.transactionVerb == .commit(chain: false), connection.inTransaction, connection.allowsMultiStatements,
-            let clock = environment.outcomes.uptimeClock, environment.outcomes.assignID(id, on: connection, obeysFence: true)
+    private func assignCommitID(_ id: TransactionID, to statement: Statement, on connection: MariaDBConnection)
+        -> [UInt8]?
+    {
+        guard statement.classification.transactionVerb == .commit(chain: false), connection.inTransaction,
+            connection.allowsMultiStatements, let clock = environment.outcomes.uptimeClock,
+            environment.outcomes.assignID(id, on: connection, obeysFence: true)
         else { return nil }
-        return Array(OutcomeTable.insertSQL(id, nowMs: clock.uptimeMs(nowMs: EventLoop.nowMs())).utf8) + [UInt8(ascii: ";")] + statement.sql
+        return Array(OutcomeTable.insertSQL(id, nowMs: clock.uptimeMs(nowMs: EventLoop.nowMs())).utf8) + [
+            UInt8(ascii: ";")
+        ] + statement.sql
     }
 
     private func recordBeginning(on connection: MariaDBConnection) {
         let role: Role = environment.role
-        let pinsTime: Bool = role == .master && environment.conditions.replaysTransactions && (connection.inTransaction || !connection.autocommit)
-        let values: PinnedValues = pinsTime ? PinnedValues(unixTimeMicroseconds: WallClock.unixTimeMicroseconds()) : PinnedValues()
+        let pinsTime: Bool =
+            role == .master && environment.conditions.replaysTransactions
+            && (connection.inTransaction || !connection.autocommit)
+        let values: PinnedValues =
+            pinsTime ? PinnedValues(unixTimeMicroseconds: WallClock.unixTimeMicroseconds()) : PinnedValues()
         if role == .slave { environment.sharedState.hasRecentReaders.set(true) }
         scope.state.plainStatementBegan(with: values)
     }
 
     private func scheduleCommitCheck() {
-        commitCheckTimer = environment.loop.after(milliseconds: ConnectionLease.commitCheckIntervalMs(environment)) { [self] in
+        commitCheckTimer = environment.loop.after(milliseconds: ConnectionLease.commitCheckIntervalMs(environment)) {
+            [self] in
             commitCheckTimer = nil
             if run?.statement.classification.mayCommit == true { handOver() }
         }
@@ -145,7 +174,13 @@ final class DirectExecution: ResultSink {
         driver.directExecutionWasHandedOver()
         environment.loop.cancel(commitCheckTimer.take())
         let beganMs: Int = Int(beganNs / 1_000_000)
-        scope.machine.takeOver(run.statement, number: run.number, run.options, receivedAtMs: beganMs, environment.conditions)
+        scope.machine.takeOver(
+            run.statement,
+            number: run.number,
+            run.options,
+            receivedAtMs: beganMs,
+            environment.conditions
+        )
         var statement: LocalStatement = LocalStatement(run.statement, replies: replies, done: driver.executionEnded)
         statement.options = run.options
         // A second attempt would commit without the ID.
@@ -154,10 +189,17 @@ final class DirectExecution: ResultSink {
         lease.mayCommit = run.statement.classification.mayCommit
         lease.variablesBefore = run.variablesBefore
         lease.sqlModeBefore = run.sqlModeBefore
-        let stream: ReplyStream = driver.localExecutor.runner.awaitReply(to: statement, lease, run.probe, elapsedMs: EventLoop.nowMs() - beganMs)
+        let stream: ReplyStream = driver.localExecutor.runner.awaitReply(
+            to: statement,
+            lease,
+            run.probe,
+            elapsedMs: EventLoop.nowMs() - beganMs
+        )
         stream.takeOver(beganNs: beganNs, isInResultSet: isInResultSet)
         generalPath = GeneralPath(statement: statement, lease: lease, stream: stream)
-        if pendingCommitID != nil { TransactionIDRecorder(scope: scope, connections: connections, lease: lease).cancelInsertIfBlocked() }
+        if pendingCommitID != nil {
+            TransactionIDRecorder(scope: scope, connections: connections, lease: lease).cancelInsertIfBlocked()
+        }
     }
 
     func close() {
@@ -182,7 +224,9 @@ final class DirectExecution: ResultSink {
         replies.columns(columns)
     }
 
-    func row(_ row: borrowing ResultRow) { if let generalPath { generalPath.stream.row(row) } else { replies.row(row) } }
+    func row(_ row: borrowing ResultRow) {
+        if let generalPath { generalPath.stream.row(row) } else { replies.row(row) }
+    }
     func rows(_ rows: RowPackets) { if let generalPath { generalPath.stream.rows(rows) } else { replies.rows(rows) } }
     func piece(_ piece: PayloadChunk) { streamAfterHandOver?.piece(piece) }
     func wantsFile(_ name: [UInt8]) { streamAfterHandOver?.wantsFile(name) }
@@ -192,7 +236,10 @@ final class DirectExecution: ResultSink {
         handOver()
         guard let path = generalPath else { return }
         guard let id = pendingCommitID.take(), !error.lostConnection else { return path.stream.failed(error) }
-        TransactionIDRecorder(scope: scope, connections: connections, lease: path.lease).refuseCommit(path.statement, lacking: id) {
+        TransactionIDRecorder(scope: scope, connections: connections, lease: path.lease).refuseCommit(
+            path.statement,
+            lacking: id
+        ) {
             path.stream.failed(error)
         }
     }
@@ -208,8 +255,11 @@ final class DirectExecution: ResultSink {
         self.run = nil
         recordSuccess(of: run.statement, on: run.connection, gtid: end.position?.gtid)
         var end: ResultEnd = end
-        // As in `ReplyStream`, a read gives the last position that it may have seen, and an uncommitted write gives none.
-        if end.position == nil, scope.state.isForwarded, !(run.statement.classification.isWrite && run.connection.inTransaction) {
+        // As in `ReplyStream`, a read gives the last position that it may have seen, and an uncommitted write gives
+        // none.
+        if end.position == nil, scope.state.isForwarded,
+            !(run.statement.classification.isWrite && run.connection.inTransaction)
+        {
             end.position = environment.appliedPosition.releasedPosition
         }
         connections.recordStatus(of: run.connection)
@@ -217,7 +267,8 @@ final class DirectExecution: ResultSink {
         driver.directExecutionSucceeded()
     }
 
-    /// Whether the reply is a success that leaves nothing to ask or to wait for. The general path may repeat whatever this records.
+    /// Whether the reply is a success that leaves nothing to ask or to wait for. The general path may repeat whatever
+    /// this records.
     private func canConclude(_ run: Run, _ end: ResultEnd) -> Bool {
         let connection: MariaDBConnection = run.connection
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
@@ -228,11 +279,17 @@ final class DirectExecution: ResultSink {
         if let probe = run.probe {
             guard probe.record(affectedRows: end.affectedRows, in: scope, connection) else { return false }
         } else if end.insertID != 0 || run.statement.classification.isWrite,
-            StateReader.mayHaveChangedInsertID(run.statement, reported: end.insertID, from: scope.localState.lastInsertID)
+            StateReader.mayHaveChangedInsertID(
+                run.statement,
+                reported: end.insertID,
+                from: scope.localState.lastInsertID
+            )
         {
             return false
         }
-        guard let position = end.position, let gtid = position.gtid else { return connection.inTransaction || !scope.mustQueryReadPosition }
+        guard let position = end.position, let gtid = position.gtid else {
+            return connection.inTransaction || !scope.mustQueryReadPosition
+        }
         environment.recordCommit(gtid)
         return position <= environment.appliedPosition.value
     }

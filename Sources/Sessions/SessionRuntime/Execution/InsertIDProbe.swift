@@ -3,7 +3,8 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionMachine
 
-/// Asks for LAST_INSERT_ID() in the same write as an INSERT, which saves a round trip. See `StateReader` for why the node must ask.
+/// Asks for LAST_INSERT_ID() in the same write as an INSERT, which saves a round trip. See `StateReader` for why the
+/// node must ask.
 final class InsertIDProbe: ResultSink {
     private static let sql: [UInt8] = Array("VALUES (CAST(LAST_INSERT_ID() AS BINARY)) LIMIT 1".utf8)
 
@@ -17,7 +18,8 @@ final class InsertIDProbe: ResultSink {
 
     func whenAnswered(_ body: @escaping () -> Void) { if isAnswered { body() } else { next = body } }
 
-    /// Gives the session the value, and the `ROW_COUNT()` that the query has overwritten. Returns false if the query has failed.
+    /// Gives the session the value, and the `ROW_COUNT()` that the query has overwritten. Returns false if the query
+    /// has failed.
     ///
     /// - Parameter affectedRows: the INSERT's count, or nil if it has failed.
     func record(affectedRows: UInt64?, in scope: SessionScope, _ connection: MariaDBConnection) -> Bool {
@@ -28,7 +30,9 @@ final class InsertIDProbe: ResultSink {
         return true
     }
 
-    func row(_ row: borrowing ResultRow) { row.forEachField { value = $0.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } } }
+    func row(_ row: borrowing ResultRow) {
+        row.forEachField { value = $0.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } }
+    }
 
     func ended(_ end: ResultEnd) {
         gtid = end.position?.gtid

@@ -49,8 +49,9 @@ final class LocalExecutor: StatementExecutor {
 
     /// The connection on which a plain statement can run without preparation, if the session has one.
     var readyConnection: MariaDBConnection? {
-        guard connection.lease == nil, privilegedConnections?.isInUse != true, let owned = connection.usableConnection, owned.transaction == nil,
-            owned.session.database == scope.localState.database, environment.role == .master || !owned.session.isSQLAutoIsNullOn
+        guard connection.lease == nil, privilegedConnections?.isInUse != true, let owned = connection.usableConnection,
+            owned.transaction == nil, owned.session.database == scope.localState.database,
+            environment.role == .master || !owned.session.isSQLAutoIsNullOn
         else { return nil }
         switch connection.account.change {
         case nil, .password?: return owned
@@ -76,31 +77,47 @@ final class LocalExecutor: StatementExecutor {
     /// Prepares the text without running it. `done` receives the error of that attempt, if any.
     func checkSyntax(_ sql: [UInt8], done: @escaping (ReplyError?, ExecutionOutcome) -> Void) {
         let replies = DiscardedReplies()
-        run(LocalStatement(Statement(sql, .withoutEffects, form: .preparation), replies: replies) { done(replies.error, $0) })
+        run(
+            LocalStatement(Statement(sql, .withoutEffects, form: .preparation), replies: replies) {
+                done(replies.error, $0)
+            }
+        )
     }
 
     func run(_ statement: LocalStatement) {
-        if let error = connection.account.refusal(isDriver: scope.state.isDriverClient) { return endSession(statement, error) }
+        if let error = connection.account.refusal(isDriver: scope.state.isDriverClient) {
+            return endSession(statement, error)
+        }
         let readsDiagnostics: Bool = statement.classification.sessionFacts.contains(.readsDiagnostics)
         if connection.dropIfUnusable(), readsDiagnostics { return statement.refuse(.diagnosticsGone) }
         // A connection keeps the global privileges of its login, and those of the database that it has entered.
         if connection.account.change == .privileges, let cost = parkingCost, cost == .none || !readsDiagnostics {
             return parking.park { [self] in run(statement) }
         }
-        // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
-        if !scope.identity.hasAccount, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
+        // The node has no privileged accounts in an external database. Pending settings must first be replayed on the
+        // session's own connection.
+        if !scope.identity.hasAccount, scope.localState.settingsToReplay == nil,
+            environment.settings.database.mode == .private
+        {
             if privilegedConnections == nil, statement.classification.adminScope != nil {
                 privilegedConnections = PrivilegedConnections(scope, connection, self)
             }
             if privilegedConnections?.handleIfPrivileged(statement) == true { return }
         }
-        if let copy = connection.copiedConditions, statement.statement.form.executesStatement, scope.state.hasCopiedConditions {
-            if copy.isMarked, readsDiagnostics || !environment.hasNoCountReaders, let owned = connection.usableConnection {
+        if let copy = connection.copiedConditions, statement.statement.form.executesStatement,
+            scope.state.hasCopiedConditions
+        {
+            if copy.isMarked, readsDiagnostics || !environment.hasNoCountReaders,
+                let owned = connection.usableConnection
+            {
                 return checkMarker(in: owned, before: statement)
             }
             if readsDiagnostics { return run(statement, with: copy) }
         }
-        if !scope.state.isDriverClient, let ready = readyConnection, pipelinedReads.runIfSuitable(statement, on: ready) { return }
+        if !scope.state.isDriverClient, let ready = readyConnection, pipelinedReads.runIfSuitable(statement, on: ready)
+        {
+            return
+        }
         runOnSessionConnection(statement)
     }
 
@@ -138,11 +155,17 @@ final class LocalExecutor: StatementExecutor {
 
     func runOnSessionConnection(_ statement: LocalStatement) {
         if answerInitialUse(statement) { return }
-        if let owned = connection.owned { return prepareConnectionAndRun(connection.beginLease(on: owned), for: statement) }
+        if let owned = connection.owned {
+            return prepareConnectionAndRun(connection.beginLease(on: owned), for: statement)
+        }
         if scope.localState.isBoundToLogin { return statement.refuse(.loginConnectionLost) }
         connection.acquire { [self] result in
-            do throws(PoolError) { prepareConnectionAndRun(connection.beginLease(on: try result.get()), for: statement) } catch {
-                if case .refused(let denial) = error, scope.identity.hasAccount, Self.deniedLoginErrorNumbers.contains(denial.number) {
+            do throws(PoolError) {
+                prepareConnectionAndRun(connection.beginLease(on: try result.get()), for: statement)
+            } catch {
+                if case .refused(let denial) = error, scope.identity.hasAccount,
+                    Self.deniedLoginErrorNumbers.contains(denial.number)
+                {
                     return endSession(statement, error.reply)
                 }
                 statement.refuseOrWait(error.reply, environment)
@@ -150,10 +173,11 @@ final class LocalExecutor: StatementExecutor {
         }
     }
 
-    /// Gives a session with an account its connection before its first statement, if one is free. Its password may change at any time.
+    /// Gives a session with an account its connection before its first statement, if one is free. Its password may
+    /// change at any time.
     func connectEarly(done: @escaping () -> Void) {
-        guard scope.identity.hasAccount, connection.owned == nil, environment.role == .master, !environment.isLosingDatabase,
-            environment.pool.hasRoom(for: connection.loginAccount)
+        guard scope.identity.hasAccount, connection.owned == nil, environment.role == .master,
+            !environment.isLosingDatabase, environment.pool.hasRoom(for: connection.loginAccount)
         else { return done() }
         connection.acquire { [self] _ in
             connection.endUse()
@@ -161,11 +185,12 @@ final class LocalExecutor: StatementExecutor {
         }
     }
 
-    /// Answers the first USE of a driver whose password has expired. The server accepts a database in such an account's handshake, but no USE
-    /// before the password is changed. Returns whether it answered.
+    /// Answers the first USE of a driver whose password has expired. The server accepts a database in such an account's
+    /// handshake, but no USE before the password is changed. Returns whether it answered.
     private func answerInitialUse(_ statement: LocalStatement) -> Bool {
-        guard connection.owned?.login.isPasswordExpired == true, !scope.localState.hasRunStatement, scope.state.isDriverClient,
-            scope.localState.settingsToReplay == nil, let name = statement.classification.database
+        guard connection.owned?.login.isPasswordExpired == true, !scope.localState.hasRunStatement,
+            scope.state.isDriverClient, scope.localState.settingsToReplay == nil,
+            let name = statement.classification.database
         else { return false }
         connection.hasDeferredDatabase = true
         scope.localState.databaseChanged(to: name)
@@ -179,24 +204,35 @@ final class LocalExecutor: StatementExecutor {
     func prepareConnectionAndRun(_ lease: ConnectionLease, for statement: LocalStatement) {
         parking.statementWillRun()
         if scope.localState.savedFoundRows > 0, lease.connection.pool === environment.pool {
-            connection.enforce(SessionParking.restoringSQL(foundRows: scope.localState.takeSavedFoundRows()), on: lease.connection)
+            connection.enforce(
+                SessionParking.restoringSQL(foundRows: scope.localState.takeSavedFoundRows()),
+                on: lease.connection
+            )
         }
-        if let settings = scope.localState.settingsToReplay { return replaySettingsAndRun(settings[...], lease, statement) }
+        if let settings = scope.localState.settingsToReplay {
+            return replaySettingsAndRun(settings[...], lease, statement)
+        }
         selectDatabaseAndRun(lease, statement)
     }
 
     /// Sends USE and waits for its reply, because the statement must not run in the wrong database if the USE fails.
     private func selectDatabaseAndRun(_ lease: ConnectionLease, _ statement: LocalStatement) {
-        guard let database = scope.localState.database, lease.connection.session.database != database, !statement.statement.onlyChangesDatabase else {
+        guard let database = scope.localState.database, lease.connection.session.database != database,
+            !statement.statement.onlyChangesDatabase
+        else {
             return checkCallAndRun(statement, lease)
         }
         guard connection.hasDeferredDatabase else {
-            return lease.use(database: database) { [self] in if checkSetupResult($0, statement) { checkCallAndRun(statement, lease) } }
+            return lease.use(database: database) { [self] in
+                if checkSetupResult($0, statement) { checkCallAndRun(statement, lease) }
+            }
         }
         // The name is still as the client has written it.
         lease.query(SQLText.useStatement(database)) { [self] result in
             // The connection has no database, so the statement that changes the password cannot use a wrong one.
-            if case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber { return checkCallAndRun(statement, lease) }
+            if case .failure(let error) = result, error.number == Self.expiredPasswordErrorNumber {
+                return checkCallAndRun(statement, lease)
+            }
             connection.hasDeferredDatabase = false
             if checkSetupResult(result, statement) { checkCallAndRun(statement, lease) }
         }
@@ -231,10 +267,16 @@ final class LocalExecutor: StatementExecutor {
     }
 
     /// Replays the session's settings on its new connection, and then runs the statement.
-    private func replaySettingsAndRun(_ settings: ArraySlice<[UInt8]>, _ lease: ConnectionLease, _ statement: LocalStatement) {
+    private func replaySettingsAndRun(
+        _ settings: ArraySlice<[UInt8]>,
+        _ lease: ConnectionLease,
+        _ statement: LocalStatement
+    ) {
         guard let setting = settings.first else { return runAfterReplay(statement, lease) }
         lease.query(setting) { [self] result in
-            guard case .failure(let error) = result else { return replaySettingsAndRun(settings.dropFirst(), lease, statement) }
+            guard case .failure(let error) = result else {
+                return replaySettingsAndRun(settings.dropFirst(), lease, statement)
+            }
             connection.endLease()
             connection.release()
             scope.localState.diagnosticsLost()
@@ -252,9 +294,14 @@ final class LocalExecutor: StatementExecutor {
             return statement.refuse(.localStateLost)
         }
         connection.endLease()
-        // The effect on DDL of settings that were made on a former master is known only now, so the gate must decide again.
-        if environment.role == .master, statement.mayBeRerouted, statement.classification.isWrite, connection.sessionOverrides != assumedOverrides {
-            return statement.onOutcome(.rejected(ReplyError(.notReady, "the master has changed, and this was not run; send it again")))
+        // The effect on DDL of settings that were made on a former master is known only now, so the gate must decide
+        // again.
+        if environment.role == .master, statement.mayBeRerouted, statement.classification.isWrite,
+            connection.sessionOverrides != assumedOverrides
+        {
+            return statement.onOutcome(
+                .rejected(ReplyError(.notReady, "the master has changed, and this was not run; send it again"))
+            )
         }
         run(statement)
     }
@@ -270,7 +317,8 @@ final class LocalExecutor: StatementExecutor {
         guard let pinned = connection.owned, connection.lease == nil, pinned.inTransaction, pinned.transaction == nil,
             scope.state.acceptsCommitID
         else { return done(ReplyError(.badRequest, "no transaction is open here that could get an id")) }
-        TransactionIDRecorder(scope: scope, connections: connection, lease: connection.beginLease(on: pinned)).storeBeforeCommit(id, done: done)
+        TransactionIDRecorder(scope: scope, connections: connection, lease: connection.beginLease(on: pinned))
+            .storeBeforeCommit(id, done: done)
     }
 
     func interrupt() -> Bool { connection.interrupt() }
@@ -292,7 +340,10 @@ final class LocalExecutor: StatementExecutor {
     }
 
     func reset(keepsLogin: Bool, keepsConnection: Bool = false) {
-        connection.reset(keepsLogin: keepsLogin, keepsConnection: keepsConnection && privilegedConnections?.isInUse != true)
+        connection.reset(
+            keepsLogin: keepsLogin,
+            keepsConnection: keepsConnection && privilegedConnections?.isInUse != true
+        )
         privilegedConnections.take()?.close()
     }
 

@@ -33,7 +33,8 @@ struct LocalStatement {
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.
     var leavesNoState = false
-    /// What the statement's functions, triggers and views do with the session. It is nil until the schema has been asked.
+    /// What the statement's functions, triggers and views do with the session. It is nil until the schema has been
+    /// asked.
     var reach: SchemaTraits?
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
@@ -51,10 +52,13 @@ struct LocalStatement {
         onOutcome(.failed(error.code))
     }
 
-    /// Like `refuse`, for a statement that has had no effect. If the database is going away, the session waits for the next one instead.
+    /// Like `refuse`, for a statement that has had no effect. If the database is going away, the session waits for the
+    /// next one instead.
     func refuseOrWait(_ error: ReplyError, _ environment: SessionEnvironment) {
         // A database refuses connections before the node learns of its exit.
-        let isGoingAway: Bool = environment.isLosingDatabase || error.code == .node(.databaseDown) && environment.settings.database.mode == .private
+        let isGoingAway: Bool =
+            environment.isLosingDatabase
+            || error.code == .node(.databaseDown) && environment.settings.database.mode == .private
         if mayBeRerouted, isGoingAway { onOutcome(.rejected(error)) } else { refuse(error) }
     }
 
@@ -70,17 +74,27 @@ struct LocalStatement {
 extension ReplyError {
     static let diagnosticsGone = ReplyError(
         .diagnosticsGone,
-        "the last statement's warnings and counts are gone: it has another database connection now; run both statements in one transaction")
+        """
+        the last statement's warnings and counts are gone: it has another database connection now; run both statements \
+        in one transaction
+        """
+    )
 
     static func notRepeated(_ reason: String) -> ReplyError {
-        ReplyError(.connectionLost, "the master was lost, and this was not run again because \(reason): check whether it took effect")
+        ReplyError(
+            .connectionLost,
+            "the master was lost, and this was not run again because \(reason): check whether it took effect"
+        )
     }
 
     /// The connection to the local database broke during a statement.
     static func localConnectionLost(_ error: DatabaseError, hadState: Bool, isRolledBack: Bool = false) -> ReplyError {
         let state = hadState ? " the session's transaction and settings are gone," : ""
         let effect = " whether this statement took effect is not known: check before you send it again"
-        var reply = ReplyError(.connectionLost, "the connection to this node's database broke (\(error.messageText)):\(state)\(effect)")
+        var reply = ReplyError(
+            .connectionLost,
+            "the connection to this node's database broke (\(error.messageText)):\(state)\(effect)"
+        )
         reply.isRolledBack = isRolledBack
         return reply
     }

@@ -1,10 +1,12 @@
 import MariaDBConnector
 
-/// Holds connections whose commits are still waiting after their clients got an error or disconnected. Each is closed when its commit ends.
+/// Holds connections whose commits are still waiting after their clients got an error or disconnected. Each is closed
+/// when its commit ends.
 final class OrphanedCommits {
     private let budget: PoolBudget
     private var connectionsByID: [ObjectIdentifier: MariaDBConnection] = [:]
-    /// The connections that moved from a pool slot to an overflow slot. Overflow slots are limited, so the others keep their pool slot.
+    /// The connections that moved from a pool slot to an overflow slot. Overflow slots are limited, so the others keep
+    /// their pool slot.
     private var overflowConnectionIDs: Set<ObjectIdentifier> = []
 
     init(_ budget: PoolBudget) { self.budget = budget }

@@ -5,7 +5,8 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// Sends a text client's consecutive plain reads to its connection together. They leave no state, so the node has nothing to ask between them.
+/// Sends a text client's consecutive plain reads to its connection together. They leave no state, so the node has
+/// nothing to ask between them.
 final class PipelinedReads {
     private static let readsPerBatchMax = 32
 
@@ -26,8 +27,9 @@ final class PipelinedReads {
 
     /// Returns false, and has then done nothing, unless the read and the next request are both suitable.
     func runIfSuitable(_ first: LocalStatement, on connection: MariaDBConnection) -> Bool {
-        guard first.mayRetry, first.statement.form.isText, Self.isSuitable(first.classification), scope.localPins.isEmpty, !scope.state.isForwarded,
-            scope.localState.settingsToReplay == nil, scope.splitRequest == nil, !environment.sharedState.schema.mayHaveSessionView
+        guard first.mayRetry, first.statement.form.isText, Self.isSuitable(first.classification),
+            scope.localPins.isEmpty, !scope.state.isForwarded, scope.localState.settingsToReplay == nil,
+            scope.splitRequest == nil, !environment.sharedState.schema.mayHaveSessionView
         else { return false }
         var batch = [first]
         while batch.count < Self.readsPerBatchMax, let next = takeNextRead(Self.isSuitable) { batch.append(next) }
@@ -62,7 +64,8 @@ final class PipelinedReads {
         case .success(let result):
             stream.sendFinalEnd(result)
             read.onOutcome(.succeeded())
-        case .failure(let error) where error.lostConnection && !stream.hasSentToClient: readsToRetry.append((read, error))
+        case .failure(let error) where error.lostConnection && !stream.hasSentToClient:
+            readsToRetry.append((read, error))
         case .failure(let error):
             environment.sharedState.recordIfTableDamage(error)
             stream.sendError(error.lostConnection ? .localConnectionLost(error, hadState: false) : error.reply)
@@ -72,7 +75,9 @@ final class PipelinedReads {
 
     private func retryNextRead() {
         guard let (read, error) = readsToRetry.first else { return }
-        guard !environment.mayRetryRead(read.classification, after: error) else { return retry(readsToRetry.removeFirst().read) }
+        guard !environment.mayRetryRead(read.classification, after: error) else {
+            return retry(readsToRetry.removeFirst().read)
+        }
         environment.checkWhetherDatabaseIsLost { [self] isLost in
             guard !readsToRetry.isEmpty else { return }
             readsToRetry.removeFirst()

@@ -7,8 +7,8 @@ import StatementGate
 
 /// Runs the administration statements of a session that has no account of its own.
 ///
-/// The shared client account has no privileges over the server or its accounts. A statement that only administers them runs under one of the
-/// node's accounts on another connection, while the session's own connection is set aside.
+/// The shared client account has no privileges over the server or its accounts. A statement that only administers them
+/// runs under one of the node's accounts on another connection, while the session's own connection is set aside.
 final class PrivilegedConnections {
     private struct ParkedConnection {
         let connection: MariaDBConnection
@@ -31,7 +31,11 @@ final class PrivilegedConnections {
     private var hasLastConditions = false
     /// That connection, until the next statement, or until another session needs it.
     private var conditionsConnection: MariaDBConnection? {
-        didSet { environment.sharedState.adjustCount(retainedConnections: (conditionsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
+        didSet {
+            environment.sharedState.adjustCount(
+                retainedConnections: (conditionsConnection == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)
+            )
+        }
     }
 
     init(_ scope: SessionScope, _ connections: SessionConnection, _ executor: LocalExecutor) {
@@ -44,13 +48,17 @@ final class PrivilegedConnections {
     var holdsLocks: Bool { lockHoldingConnection != nil }
     var isInUse: Bool { holdsLocks || hasLastConditions }
 
-    func releaseConditions() { if let connection = conditionsConnection.take() { environment.privilegedPool.release(connection) } }
+    func releaseConditions() {
+        if let connection = conditionsConnection.take() { environment.privilegedPool.release(connection) }
+    }
 
     /// Runs or refuses the statement. Returns false if it belongs on the session's own connection.
     func handleIfPrivileged(_ statement: LocalStatement) -> Bool {
         let kind = statement.classification
         if kind.sessionFacts.contains(.readsDiagnostics), hasLastConditions {
-            if statement.statement.readsOnlyWarnings || statement.statement.readsOnlyDiagnosticCount, let other = conditionsConnection.take() {
+            if statement.statement.readsOnlyWarnings || statement.statement.readsOnlyDiagnosticCount,
+                let other = conditionsConnection.take()
+            {
                 let parked: LocalStatement = parkOwnConnection(for: statement)
                 executor.prepareConnectionAndRun(connections.beginLease(on: other), for: parked)
             } else {
@@ -70,7 +78,11 @@ final class PrivilegedConnections {
                 return true
             }
         }
-        guard let account = kind.adminScope.flatMap({ environment.database?.account(for: $0, isOperator: scope.isOperator) }) else {
+        guard
+            let account = kind.adminScope.flatMap({
+                environment.database?.account(for: $0, isOperator: scope.isOperator)
+            })
+        else {
             return false
         }
         guard kind.sessionFacts.contains(.implicitlyCommits), let pinned = connections.owned else {
@@ -107,12 +119,14 @@ final class PrivilegedConnections {
         ReplyError(number: number, state: "HY000", message: Array(message.utf8))
     }
 
-    /// Probes whether LOCK TABLES is still in effect, since dropping the last locked table ends it. The probe fails under LOCK TABLES.
+    /// Probes whether LOCK TABLES is still in effect, since dropping the last locked table ends it. The probe fails
+    /// under LOCK TABLES.
     private func runUnlessTablesLocked(_ statement: LocalStatement, _ lease: ConnectionLease) {
         lease.query("SELECT 1 FROM ddbnode.outcomes LIMIT 0") { [self] result in
             connections.endLease()
             guard case .success = result else {
-                let message = "Can't execute the given command because you have active locked tables or an active transaction"
+                let message =
+                    "Can't execute the given command because you have active locked tables or an active transaction"
                 return statement.refuse(Self.serverError(1192, message))
             }
             scope.localState.tableLocksReleased()
@@ -155,7 +169,9 @@ final class PrivilegedConnections {
         let statement = parkOwnConnection(for: original)
         connections.acquire(from: environment.privilegedPool, account: account) { [self] result in
             let lease: ConnectionLease
-            do throws(PoolError) { lease = connections.beginLease(on: try result.get()) } catch { return statement.refuse(error.reply) }
+            do throws(PoolError) { lease = connections.beginLease(on: try result.get()) } catch {
+                return statement.refuse(error.reply)
+            }
             copySettings(to: lease, for: statement) { [self] error in
                 guard let error else { return executor.prepareConnectionAndRun(lease, for: statement) }
                 connections.endLease()
@@ -167,19 +183,28 @@ final class PrivilegedConnections {
     private func run(_ original: LocalStatement, on held: ParkedConnection) {
         let statement = parkOwnConnection(for: original, switchingTo: held)
         lockHoldingConnection = nil
-        if statement.classification.sessionFacts.contains(.unlocksTables), let parked = parkedOwnConnection, parked.state.pins.contains(.tableLocks) {
+        if statement.classification.sessionFacts.contains(.unlocksTables), let parked = parkedOwnConnection,
+            parked.state.pins.contains(.tableLocks)
+        {
             parked.connection.query("UNLOCK TABLES") { _ in }
             parkedOwnConnection?.state.pins.remove(.tableLocks)
         }
         // The settings may have changed since the locks were taken.
         copySettings(to: connections.beginLease(on: held.connection), for: statement) { [self] error in
             connections.endLease()
-            if let error { statement.refuse(error.replyBeforeStatement) } else { executor.runOnSessionConnection(statement) }
+            if let error {
+                statement.refuse(error.replyBeforeStatement)
+            } else {
+                executor.runOnSessionConnection(statement)
+            }
         }
     }
 
-    /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
-    private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil) -> LocalStatement {
+    /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it
+    /// ends.
+    private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil)
+        -> LocalStatement
+    {
         connections.parkedLexicalMode = connections.lexicalMode
         // The statement would have replaced the session's warnings.
         if statement.statement.usesTable, scope.state.hasLocalConditions {
@@ -188,15 +213,20 @@ final class PrivilegedConnections {
         parkedOwnConnection = swapPinnedConnection(for: other)
         return statement.withCompletionStep { [self] in
             connections.parkedLexicalMode = nil
-            hasLastConditions = scope.replies.hadConditions || statement.classification.sessionFacts.contains(.readsDiagnostics)
+            hasLastConditions =
+                scope.replies.hadConditions || statement.classification.sessionFacts.contains(.readsDiagnostics)
             scope.localState.saveRowCount(scope.replies.hasResultSet || scope.replies.hasStatementFailed ? -1 : 0)
             defer { connections.endUse() }
             guard let used = swapPinnedConnection(for: parkedOwnConnection.take()) else { return }
             // After `SET GLOBAL autocommit=0` every connection seems to hold state, so only locks count.
             guard !used.state.pins.isDisjoint(with: [.tableLocks, .backupStage, .backupLock]) else {
-                return hasLastConditions ? conditionsConnection = used.connection : environment.privilegedPool.release(used.connection)
+                return hasLastConditions
+                    ? conditionsConnection = used.connection : environment.privilegedPool.release(used.connection)
             }
-            lockHoldingConnection = ParkedConnection(connection: used.connection, state: LocalState.ConnectionState(pins: used.state.pins))
+            lockHoldingConnection = ParkedConnection(
+                connection: used.connection,
+                state: LocalState.ConnectionState(pins: used.state.pins)
+            )
         }
     }
 
@@ -205,22 +235,30 @@ final class PrivilegedConnections {
         return connections.swapConnection(other?.connection).map { ParkedConnection(connection: $0, state: state) }
     }
 
-    /// Copies the session's lexical settings and user variables to the leased connection, so that the server parses the SQL as the gate did.
-    private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
+    /// Copies the session's lexical settings and user variables to the leased connection, so that the server parses the
+    /// SQL as the gate did.
+    private func copySettings(
+        to lease: ConnectionLease,
+        for statement: LocalStatement,
+        done: @escaping (DatabaseError?) -> Void
+    ) {
         guard let parkedOwnConnection, !parkedOwnConnection.state.pins.isEmpty else { return done(nil) }
         // In an account statement, `@host` is not a variable.
         let names =
             statement.classification.adminScope == .server
             ? statement.classification.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
         let separator = Array(", ".utf8)
-        parkedOwnConnection.connection.query(Array(Self.lexicalSettingsSQL.utf8) + names.flatMap { separator + $0 }) { result in
+        parkedOwnConnection.connection.query(Array(Self.lexicalSettingsSQL.utf8) + names.flatMap { separator + $0 }) {
+            result in
             guard lease.isActive else { return }
             let found: SmallResult
             do throws(DatabaseError) { found = try result.get() } catch { return done(error) }
             // FLUSH TABLES would wait forever for the session's own open handlers.
             let timeout = parkedOwnConnection.state.pins.contains(.openHandlers) ? ", lock_wait_timeout=5" : ""
             var sql = Array("SET SESSION \(found.firstField ?? "")\(timeout)".utf8)
-            for (index, name) in names.enumerated() { sql += separator + name + Array("=\(found.sqlLiteral(index + 1))".utf8) }
+            for (index, name) in names.enumerated() {
+                sql += separator + name + Array("=\(found.sqlLiteral(index + 1))".utf8)
+            }
             lease.query(sql) { if case .failure(let error) = $0 { done(error) } else { done(nil) } }
         }
     }

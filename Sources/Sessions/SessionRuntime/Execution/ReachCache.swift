@@ -6,32 +6,48 @@ import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// Remembers, by the shape of a statement, what the functions, triggers, defaults and views that it reaches do with its session.
+/// Remembers, by the shape of a statement, what the functions, triggers, defaults and views that it reaches do with its
+/// session.
 struct ReachCache {
     static let traits: SchemaTraits = [.leavesHiddenState, .sequence, .readsConnectionID, .comparesConnectionID]
 
     private static let slotCount: Int = 1024
-    /// The wait of a statement without a call. The node reads a changed definition within milliseconds, unless it is locked.
+    /// The wait of a statement without a call. The node reads a changed definition within milliseconds, unless it is
+    /// locked.
     private static let waitMsMax: Int = 250
     private static let runningClasses: StatementClasses = [
-        StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write), StatementClasses(.session), StatementClasses(.opaque),
+        StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write), StatementClasses(.session),
+        StatementClasses(.opaque),
     ]
 
     /// A shape's hash chooses its slot, where it replaces any other.
-    private var slots: [(hash: UInt64, generation: UInt64, traits: SchemaTraits)?] = Array(repeating: nil, count: ReachCache.slotCount)
+    private var slots: [(hash: UInt64, generation: UInt64, traits: SchemaTraits)?] = Array(
+        repeating: nil,
+        count: ReachCache.slotCount
+    )
 
     /// Returns nil if a definition must be read first.
-    mutating func reach(of statement: Statement, in database: [UInt8]?, mode: @autoclosure () -> LexicalMode, _ schema: SharedSchema) -> SchemaTraits?
-    {
-        guard !schema.traits.isDisjoint(with: Self.traits.union(.stale)), statement.form.executesStatement else { return [] }
+    mutating func reach(
+        of statement: Statement,
+        in database: [UInt8]?,
+        mode: @autoclosure () -> LexicalMode,
+        _ schema: SharedSchema
+    ) -> SchemaTraits? {
+        guard !schema.traits.isDisjoint(with: Self.traits.union(.stale)), statement.form.executesStatement else {
+            return []
+        }
         var current: [UInt8]? = database
         if case .execution(let values) = statement.form { current = values.database }
-        let hash: UInt64 = (current ?? []).withUnsafeBytes { Digests.xxh3($0, seed: statement.classification.shapeHash) }
+        let hash: UInt64 = (current ?? []).withUnsafeBytes {
+            Digests.xxh3($0, seed: statement.classification.shapeHash)
+        }
         let index: Int = Int(hash % UInt64(Self.slotCount))
         let generation: UInt64 = schema.generation
         // The shape does not show the text of dynamic SQL.
         let isCached: Bool = statement.classification.dynamicStatement == nil
-        if isCached, let known = slots[index], known.hash == hash, known.generation == generation { return known.traits }
+        if isCached, let known = slots[index], known.hash == hash, known.generation == generation {
+            return known.traits
+        }
         var found: SchemaTraits? = []
         if let (text, path) = Self.question(about: statement, in: database, mode: mode()) {
             found = schema.traits(reachedBy: text, along: path)?.intersection(Self.traits)
@@ -40,20 +56,32 @@ struct ReachCache {
         return found
     }
 
-    /// If the definitions cannot be read in time, the statement counts as reaching every known object, and a call as leaving state.
+    /// If the definitions cannot be read in time, the statement counts as reaching every known object, and a call as
+    /// leaving state.
     static func awaitReach(
-        of statement: Statement, in database: [UInt8]?, mode: LexicalMode, _ schema: SharedSchema, on loop: EventLoop,
+        of statement: Statement,
+        in database: [UInt8]?,
+        mode: LexicalMode,
+        _ schema: SharedSchema,
+        on loop: EventLoop,
         done: @escaping (SchemaTraits) -> Void
     ) {
         guard let (text, path) = question(about: statement, in: database, mode: mode) else { return done([]) }
         let hasCall: Bool = !statement.classification.sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine])
-        schema.awaitTraits(reachedBy: text, along: path, millisecondsMax: hasCall ? SharedSchema.waitMsMax : waitMsMax, on: loop) {
+        schema.awaitTraits(
+            reachedBy: text,
+            along: path,
+            millisecondsMax: hasCall ? SharedSchema.waitMsMax : waitMsMax,
+            on: loop
+        ) {
             done(($0 ?? schema.traits.union(hasCall ? .assignsVariable : [])).intersection(traits))
         }
     }
 
     /// Returns nil if the statement runs no definition, although it may name some.
-    private static func question(about statement: Statement, in database: [UInt8]?, mode: LexicalMode) -> (Mentions, SchemaIndex.Path)? {
+    private static func question(about statement: Statement, in database: [UInt8]?, mode: LexicalMode) -> (
+        Mentions, SchemaIndex.Path
+    )? {
         let kind: Classification = statement.classification
         let text: Mentions = statement.mentions(in: database, mode: mode)
         if kind.mayRunProgram || kind.dynamicStatement != nil { return (text, .all) }
@@ -62,7 +90,10 @@ struct ReachCache {
             ? ["create", "table", "select"].allSatisfy(text.mayContain)
             : !kind.classes.isDisjoint(with: runningClasses) && SQLText.firstWords(1, of: statement.sql) != "SHOW"
         guard mayQuery else { return nil }
-        let calls: Mentions = statement.mentions(SessionFunctions.qualifiedCalls(in: statement.sql, mode: mode), in: database)
+        let calls: Mentions = statement.mentions(
+            SessionFunctions.qualifiedCalls(in: statement.sql, mode: mode),
+            in: database
+        )
         return (text, .fromStatement(isWrite: kind.classes.contains(.write), calls: calls))
     }
 }

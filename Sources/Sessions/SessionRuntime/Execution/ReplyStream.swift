@@ -6,7 +6,8 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// Streams a statement's results to its client without buffering them, so that a client that does not read stalls only itself.
+/// Streams a statement's results to its client without buffering them, so that a client that does not read stalls only
+/// itself.
 ///
 /// The end of the last result is held back, because the statement's commit may still have to reach a quorum.
 final class ReplyStream: ResultSink {
@@ -39,7 +40,8 @@ final class ReplyStream: ResultSink {
     private let client: any ReplySink
     private var replies: any ReplySink
     private let appliedPosition: AppliedPosition
-    /// The statement's connection if it is a write. Used to omit the position from the reply while the transaction is open.
+    /// The statement's connection if it is a write. Used to omit the position from the reply while the transaction is
+    /// open.
     private unowned let writingConnection: MariaDBConnection?
     /// Whether a procedure's final status is merged into the end of its last result set, as the text protocol requires.
     private let mergesCallStatus: Bool
@@ -51,7 +53,10 @@ final class ReplyStream: ResultSink {
     private var discardsResults = false
 
     init(
-        _ statement: LocalStatement, isDriver: Bool, applied: AppliedPosition, connection: MariaDBConnection?,
+        _ statement: LocalStatement,
+        isDriver: Bool,
+        applied: AppliedPosition,
+        connection: MariaDBConnection?,
         finished: @escaping (ReplyStream, End) -> Void
     ) {
         (client, replies) = (statement.replies, statement.replies)
@@ -146,14 +151,17 @@ final class ReplyStream: ResultSink {
         return held
     }
 
-    /// Adds a position to the result: a committed write's own, the last that a read may have seen, and none for an uncommitted write.
+    /// Adds a position to the result: a committed write's own, the last that a read may have seen, and none for an
+    /// uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {
         isInResultSet = false
         pendingResultEnd = nil
         guard !discardsResults else { return }
         hasSentToClient = true
         var end = end
-        end.position = gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.releasedPosition)
+        end.position =
+            gtid.map { Position($0) }
+            ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.releasedPosition)
         end.hasMoreResults = more
         replies.ended(end)
     }

@@ -28,11 +28,17 @@ final class SessionAccount {
 
     func loggedOut() { account = nil }
 
-    /// Returns the error with which the session ends. A driver's connection closes after error 4151 or 1927, also at a gateway.
+    /// Returns the error with which the session ends. A driver's connection closes after error 4151 or 1927, also at a
+    /// gateway.
     func refusal(isDriver: Bool) -> ReplyError? {
         switch change {
         case nil, .privileges?, .password?: return nil
-        case .locked?: return ReplyError(number: 4151, state: "HY000", message: Array("Access denied, this account is locked".utf8))
+        case .locked?:
+            return ReplyError(
+                number: 4151,
+                state: "HY000",
+                message: Array("Access denied, this account is locked".utf8)
+            )
         case .dropped?:
             let message: [UInt8] = Array("Access denied, this account has been dropped".utf8)
             return ReplyError(number: isDriver ? 1927 : 1045, state: isDriver ? "70100" : "28000", message: message)

@@ -18,7 +18,8 @@ final class SessionConnection {
     private(set) var ownedSinceMs: Int = 0
     private(set) var lease: ConnectionLease?
     let account: SessionAccount
-    /// Whether the session has a database that its connection has not entered yet, because the account's password has expired.
+    /// Whether the session has a database that its connection has not entered yet, because the account's password has
+    /// expired.
     var hasDeferredDatabase: Bool = false
     /// Whether a routine or a trigger may have created a temporary table in the connection.
     var hasReachedTemporaryTable: Bool = false
@@ -35,7 +36,11 @@ final class SessionConnection {
     private var isOwnIDKnown: Bool = false
     private var isListedAsLockHolder = false
     private var isCountedAsIdle: Bool = false {
-        didSet { if isCountedAsIdle != oldValue { environment.sharedState.adjustCount(retainedConnections: isCountedAsIdle ? 1 : -1) } }
+        didSet {
+            if isCountedAsIdle != oldValue {
+                environment.sharedState.adjustCount(retainedConnections: isCountedAsIdle ? 1 : -1)
+            }
+        }
     }
     /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
     private var suspendedSettingEffects: (mode: LexicalMode, shape: SessionOverrides)?
@@ -51,17 +56,21 @@ final class SessionConnection {
     var isWaitingForPool: Bool { poolWait != nil }
 
     /// The connection, if it is open and suits the node's role.
-    var usableConnection: MariaDBConnection? { owned?.isOpen == true && databaseGeneration == environment.databaseGeneration ? owned : nil }
+    var usableConnection: MariaDBConnection? {
+        owned?.isOpen == true && databaseGeneration == environment.databaseGeneration ? owned : nil
+    }
 
     /// Whether the session is between statements, and the pool could give it an equivalent connection.
     var isReplaceable: Bool {
-        lease == nil && poolWait == nil && usableConnection != nil && scope.localState.settingsToReplay == nil && !isOwnIDKnown && account.canLogIn
+        lease == nil && poolWait == nil && usableConnection != nil && scope.localState.settingsToReplay == nil
+            && !isOwnIDKnown && account.canLogIn
     }
 
     /// The account and options that the session's connections log in with.
     var loginAccount: DatabaseAccount? {
         scope.state.loginOptions.isAllDefaults
-            ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.loginOptions)
+            ? scope.identity.account
+            : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.loginOptions)
     }
 
     var lexicalMode: LexicalMode {
@@ -99,7 +108,11 @@ final class SessionConnection {
         }
     }
 
-    func acquire(from pool: ConnectionPool, account: DatabaseAccount?, done: @escaping (Result<MariaDBConnection, PoolError>) -> Void) {
+    func acquire(
+        from pool: ConnectionPool,
+        account: DatabaseAccount?,
+        done: @escaping (Result<MariaDBConnection, PoolError>) -> Void
+    ) {
         var isAnswered = false
         let ticket = pool.acquire(account: account) { [self] result in
             isAnswered = true
@@ -131,13 +144,20 @@ final class SessionConnection {
     private func ownedChanged() {
         isCountedAsIdle = false
         let number: UInt64 = scope.identity.clientNumber
-        if owned == nil { environment.connectionOwners.remove(number) } else { environment.connectionOwners.insert(number) }
+        if owned == nil {
+            environment.connectionOwners.remove(number)
+        } else {
+            environment.connectionOwners.insert(number)
+        }
         updateLockHolder()
     }
 
-    /// A statement that was routed to the master must not wait for that node's database to return as a slave's. It is routed again.
+    /// A statement that was routed to the master must not wait for that node's database to return as a slave's. It is
+    /// routed again.
     func endWaitIfNoLongerMaster() {
-        guard let poolWait, environment.conditions.roleChangeCount != poolWait.roleChangeCount, environment.conditions.notReadyError != nil else {
+        guard let poolWait, environment.conditions.roleChangeCount != poolWait.roleChangeCount,
+            environment.conditions.notReadyError != nil
+        else {
             return
         }
         poolWait.pool.failWaitingRequest(poolWait.ticket)
@@ -183,17 +203,23 @@ final class SessionConnection {
     /// A connection that broke during the node's own queries is treated as if it had broken just after them.
     func recordStatus(of connection: MariaDBConnection) {
         scope.localState.recordServerStatus(
-            inTransaction: connection.status.contains(.inTransaction), autocommit: connection.status.contains(.autocommit),
-            hasCursors: connection.hasOpenCursors, writes: connection.session.transactionWrites)
+            inTransaction: connection.status.contains(.inTransaction),
+            autocommit: connection.status.contains(.autocommit),
+            hasCursors: connection.hasOpenCursors,
+            writes: connection.session.transactionWrites
+        )
         updateLockHolder()
         endUse()
     }
 
-    /// Gives up a connection that is broken or has the setup of another role, unless a statement must first report the loss of its state.
+    /// Gives up a connection that is broken or has the setup of another role, unless a statement must first report the
+    /// loss of its state.
     ///
     /// Returns whether it did.
     @discardableResult func dropIfUnusable() -> Bool {
-        guard lease == nil, let owned, usableConnection == nil, scope.localPins.isEmpty, owned.inFlightCount == 0 else { return false }
+        guard lease == nil, let owned, usableConnection == nil, scope.localPins.isEmpty, owned.inFlightCount == 0 else {
+            return false
+        }
         discardWithSessionState(owned)
         scope.localState.sequenceValues.masterChanged()
         return true
@@ -206,7 +232,8 @@ final class SessionConnection {
         connection.discard()
     }
 
-    /// Ends the lease and leaves its connection to finish the commit in the background. The session loses its state on that connection.
+    /// Ends the lease and leaves its connection to finish the commit in the background. The session loses its state on
+    /// that connection.
     func orphanRunningCommit() {
         lease?.replyStream?.discardRemainingResults()
         guard let connection = endLease() else { return }
@@ -227,7 +254,8 @@ final class SessionConnection {
         }
     }
 
-    /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
+    /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL
+    /// does not mention it.
     func restoreInsertID(on connection: MariaDBConnection) {
         let id: UInt64 = scope.localState.lastInsertID
         guard connection.session.insertID != id else { return }
@@ -250,7 +278,12 @@ final class SessionConnection {
 
     /// Returns nil if a definition must be read first.
     func reach(of statement: Statement) -> SchemaTraits? {
-        environment.reachCache.reach(of: statement, in: scope.localState.database, mode: lexicalMode, environment.sharedState.schema)
+        environment.reachCache.reach(
+            of: statement,
+            in: scope.localState.database,
+            mode: lexicalMode,
+            environment.sharedState.schema
+        )
     }
 
     /// Returns nil unless the statement's reply must wait for the marks of sequences.
@@ -267,7 +300,9 @@ final class SessionConnection {
     private func updateLockHolder() {
         let mayHoldNamedLocks: Bool = !scope.localPins.isDisjoint(with: [.advisoryLocks, .assignedVariables])
         guard mayHoldNamedLocks || isListedAsLockHolder else { return }
-        let holder = mayHoldNamedLocks ? owned.flatMap { connection in scope.clientSessionID.map { (connection.connectionID, $0) } } : nil
+        let holder =
+            mayHoldNamedLocks
+            ? owned.flatMap { connection in scope.clientSessionID.map { (connection.connectionID, $0) } } : nil
         isListedAsLockHolder = holder != nil
         environment.sharedState.sessions.setLockHolder(holder, forClient: scope.identity.clientNumber)
     }
@@ -301,7 +336,8 @@ final class SessionConnection {
         return owned
     }
 
-    /// Returns the connection to the pool. The caller must have recorded the loss or suspension of the session's state already.
+    /// Returns the connection to the pool. The caller must have recorded the loss or suspension of the session's state
+    /// already.
     func release() { if let connection = owned.take() { connection.pool?.release(connection) } }
 
     /// Gives up the connection, and remembers the effects of its settings until they are replayed.
@@ -310,7 +346,8 @@ final class SessionConnection {
         release()
     }
 
-    /// Call this when the connection has received the settings. Returns false if the lexical mode differs from before the suspension.
+    /// Call this when the connection has received the settings. Returns false if the lexical mode differs from before
+    /// the suspension.
     func settingsReplayed(on connection: MariaDBConnection) -> Bool {
         scope.localState.settingsReplayed()
         let expected: LexicalMode? = suspendedSettingEffects.take()?.mode
@@ -320,24 +357,29 @@ final class SessionConnection {
         return true
     }
 
-    func switchAutocommitOff() { if let owned { enforce(String(decoding: Statement.autocommitOffSQL, as: UTF8.self), on: owned) } }
+    func switchAutocommitOff() {
+        if let owned { enforce(String(decoding: Statement.autocommitOffSQL, as: UTF8.self), on: owned) }
+    }
 
     /// Call this when the client has sent a ping, which sets `ROW_COUNT()` to 0.
     func pingReceived() {
         scope.localState.saveRowCount(0)
         guard lease == nil, let owned else { return }
-        // The server closes a connection that has been idle for a `wait_timeout` that the session or the server has set.
+        // The server closes a connection that has been idle for a `wait_timeout` that the session or the server has
+        // set.
         if owned.session.variables["wait_timeout"] != nil || scope.serverIdleLimitMs != nil { owned.ping() }
     }
 
     // MARK: Enforced settings
 
-    /// No statement waits for such a SET. If it fails, the connection is closed, so that no later statement commits without it.
+    /// No statement waits for such a SET. If it fails, the connection is closed, so that no later statement commits
+    /// without it.
     func enforce(_ sql: String, on connection: MariaDBConnection) {
         connection.query(sql) { [weak connection] in if case .failure = $0 { connection?.fail() } }
     }
 
-    /// A session's READ WRITE setting applies only to its transactions on the master. Its transactions on a slave stay read-only.
+    /// A session's READ WRITE setting applies only to its transactions on the master. Its transactions on a slave stay
+    /// read-only.
     func makeReadOnlyOnSlave(_ connection: MariaDBConnection) {
         guard environment.role == .slave else { return }
         enforce("SET SESSION TRANSACTION READ ONLY", on: connection)
@@ -349,7 +391,9 @@ final class SessionConnection {
         guard !connection.session.variables.isEmpty else { return }
         if Charsets.unreadableCharset(of: connection) != nil {
             enforce("SET NAMES utf8mb4", on: connection)
-        } else if !scope.state.isDriverClient, connection.session.variables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4" {
+        } else if !scope.state.isDriverClient,
+            connection.session.variables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4"
+        {
             // The text protocol cannot say which character set a reply has.
             enforce("SET SESSION character_set_results=utf8mb4", on: connection)
         }
@@ -374,8 +418,11 @@ final class SessionConnection {
 
     /// Whether a reset of the connection would leave nothing that the node does not know of. A role outlasts a reset.
     var canBeReset: Bool {
-        guard environment.role == .master, let usableConnection, usableConnection.transaction == nil else { return false }
-        let mayHaveRole: Bool = scope.localState.mayHaveRoutineState && environment.sharedState.schema.traits.contains(.takesLockOrRole)
+        guard environment.role == .master, let usableConnection, usableConnection.transaction == nil else {
+            return false
+        }
+        let mayHaveRole: Bool =
+            scope.localState.mayHaveRoutineState && environment.sharedState.schema.traits.contains(.takesLockOrRole)
         return !mayHaveRole
     }
 
@@ -383,7 +430,9 @@ final class SessionConnection {
     func reset(keepsLogin: Bool, keepsConnection: Bool) {
         precondition(lease == nil, "a session is reset between statements")
         if let owned, keepsLogin, keepsConnection || scope.localState.isBoundToLogin || !account.canLogIn {
-            environment.pool.resetSession(owned) { [self] in if case .failure = $0, self.owned === owned { discardWithSessionState(owned) } }
+            environment.pool.resetSession(owned) { [self] in
+                if case .failure = $0, self.owned === owned { discardWithSessionState(owned) }
+            }
             hasReachedTemporaryTable = false
             variableDefaults = environment.defaults.variableDefaults
         } else {
@@ -404,7 +453,8 @@ final class SessionConnection {
         }
     }
 
-    /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its end.
+    /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its
+    /// end.
     func close() {
         if let wait = poolWait.take() { wait.pool.cancel(wait.ticket) }
         guard let lease else { return release() }

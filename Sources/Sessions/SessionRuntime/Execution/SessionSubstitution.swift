@@ -5,13 +5,14 @@ import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// Rewrites a statement just before it runs, so that its functions and the process list describe sessions instead of database connections.
+/// Rewrites a statement just before it runs, so that its functions and the process list describe sessions instead of
+/// database connections.
 struct SessionSubstitution {
     /// Only an account with the PROCESS privilege sees the connections of another user, and the node always has one.
     private var seesAllSessionsSQL: String {
         """
-        SELECT CAST(EXISTS (SELECT 1 FROM information_schema.PROCESSLIST \
-        WHERE USER <> (SELECT USER FROM information_schema.PROCESSLIST WHERE ID = \(lease.connection.connectionID))) AS BINARY) LIMIT 1
+        SELECT CAST(EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE USER <> (SELECT USER FROM \
+        information_schema.PROCESSLIST WHERE ID = \(lease.connection.connectionID))) AS BINARY) LIMIT 1
         """
     }
 
@@ -22,7 +23,9 @@ struct SessionSubstitution {
     private var environment: SessionEnvironment { scope.environment }
 
     static func isNeeded(for statement: Statement) -> Bool {
-        !statement.classification.sessionFacts.isDisjoint(with: [.readsConnectionID, .readsNamedLocks, .listsProcesses, .readsDiagnostics])
+        !statement.classification.sessionFacts.isDisjoint(with: [
+            .readsConnectionID, .readsNamedLocks, .listsProcesses, .readsDiagnostics,
+        ])
     }
 
     func apply(to local: LocalStatement, done: @escaping (Statement) -> Void) {
@@ -31,13 +34,20 @@ struct SessionSubstitution {
         functions.counts["row_count"] = scope.localState.savedRowCount
         let facts = statement.classification.sessionFacts
         // Clients of the text protocol have `.sessions` and `.kill`, and see the database's own IDs.
-        guard scope.state.isDriverClient, let id = scope.clientSessionID else { return done(substituting(functions, in: statement)) }
-        functions.threadID = lease.connection.session.pseudoThreadID == nil ? nil : UInt32(truncatingIfNeeded: lease.connection.connectionID)
+        guard scope.state.isDriverClient, let id = scope.clientSessionID else {
+            return done(substituting(functions, in: statement))
+        }
+        functions.threadID =
+            lease.connection.session.pseudoThreadID == nil
+            ? nil : UInt32(truncatingIfNeeded: lease.connection.connectionID)
         // A routine or a view that returns the server's own IDs does so for a comparison with this one.
         let getsThreadIDs: Bool = local.reach?.intersection([.usesThreadIDs, .readsConnectionID]) == .usesThreadIDs
-        functions.sessionID = getsThreadIDs && !statement.classification.classes.contains(.write) ? functions.threadID : id.rawValue
+        functions.sessionID =
+            getsThreadIDs && !statement.classification.classes.contains(.write) ? functions.threadID : id.rawValue
         if facts.contains(.readsNamedLocks) {
-            functions.lockHolders = environment.sharedState.sessions.lockHolders.merging([lease.connection.connectionID: id.rawValue]) { $1 }
+            functions.lockHolders = environment.sharedState.sessions.lockHolders.merging([
+                lease.connection.connectionID: id.rawValue
+            ]) { $1 }
         }
         guard facts.contains(.listsProcesses) else { return done(substituting(functions, in: statement)) }
         findVisibleUser { user in

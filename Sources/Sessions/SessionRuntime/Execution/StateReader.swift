@@ -4,10 +4,11 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// Reads the values that a statement has left in its connection, so that the session can take them to another connection.
+/// Reads the values that a statement has left in its connection, so that the session can take them to another
+/// connection.
 ///
-/// Its queries use no table, so they leave the statement's warnings in place. They use VALUES instead of SELECT, which leaves
-/// `FOUND_ROWS()` in place too. They overwrite `ROW_COUNT()`, which is saved first.
+/// Its queries use no table, so they leave the statement's warnings in place. They use VALUES instead of SELECT, which
+/// leaves `FOUND_ROWS()` in place too. They overwrite `ROW_COUNT()`, which is saved first.
 struct StateReader {
     private static let counts = ["ROW_COUNT()", "LAST_INSERT_ID()"]
     /// The first columns of a row for `saveCounts`.
@@ -16,8 +17,8 @@ struct StateReader {
     let scope: SessionScope
     let lease: ConnectionLease
 
-    /// Whether only the server knows LAST_INSERT_ID() after the statement. A reply's insert ID does not tell, because it may be an explicit ID or
-    /// that of an updated row, which leave the function's value alone.
+    /// Whether only the server knows LAST_INSERT_ID() after the statement. A reply's insert ID does not tell, because
+    /// it may be an explicit ID or that of an updated row, which leave the function's value alone.
     ///
     /// - Parameter reported: the reply's insert ID, or nil if the statement failed.
     static func mayHaveChangedInsertID(_ statement: Statement, reported: UInt64?, from known: UInt64) -> Bool {
@@ -35,7 +36,13 @@ struct StateReader {
         }
     }
 
-    func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, hiddenNames: [String], done: @escaping () -> Void) {
+    func read(
+        after local: LocalStatement,
+        succeeded: Bool,
+        readsInsertID: Bool,
+        hiddenNames: [String],
+        done: @escaping () -> Void
+    ) {
         let statement = local.statement
         let kind = local.classification
         // A SET that fails assigns nothing, but the earlier statements of a program have had their effect.
@@ -45,7 +52,9 @@ struct StateReader {
         if !hiddenNames.isEmpty { scope.localState.routineSetVariables() }
         var names = assignments.names.sorted()
         // A slave sets the access mode of its own connections, so that value may not be the session's.
-        if !assignments.isCopyable || hiddenNames.map(VariableAssignments.canonicalName).contains(VariableAssignments.accessMode) {
+        if !assignments.isCopyable
+            || hiddenNames.map(VariableAssignments.canonicalName).contains(VariableAssignments.accessMode)
+        {
             scope.localState.recordUnreplayableSetting()
             names = []
         } else if !names.isEmpty, hiddenNames.isEmpty, Self.isConstant(statement) {
@@ -72,7 +81,8 @@ struct StateReader {
         }
     }
 
-    /// An error packet has neither status flags nor session tracking. The server keeps its reports until a later statement sets a variable.
+    /// An error packet has neither status flags nor session tracking. The server keeps its reports until a later
+    /// statement sets a variable.
     ///
     /// - Parameter done: receives the GTID of the last commit before the error, if there was one.
     func requestPendingReports(done: @escaping (GTID?) -> Void) {
@@ -90,31 +100,43 @@ struct StateReader {
         guard kind.isWrite || kind.mayChangeData || mayReadView else { return [] }
         // The server restores the variables of SET STATEMENT, even if a routine has set them too.
         let restored: Set<String> =
-            kind.sessionFacts.contains(.setsForStatement) ? SessionFunctions.identifiers(in: statement.sql, mode: mode) ?? [] : []
+            kind.sessionFacts.contains(.setsForStatement)
+            ? SessionFunctions.identifiers(in: statement.sql, mode: mode) ?? [] : []
         return lease.changedVariableNames.filter { !kind.assignments.explainsChange(of: $0) && !restored.contains($0) }
     }
 
-    /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server reports the temporary
-    /// values of SET STATEMENT and a routine's `sql_mode`, but not that it restores them.
+    /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server
+    /// reports the temporary values of SET STATEMENT and a routine's `sql_mode`, but not that it restores them.
     func readUntrackedVariables(after statement: Statement, done: @escaping () -> Void) {
         let kind: Classification = statement.classification
-        var names: [String] = kind.sessionFacts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.sql) : []
+        var names: [String] =
+            kind.sessionFacts.contains(.setsSessionVariable)
+            ? TrackingSettings.untrackedVariables(in: statement.sql) : []
         // Applications set this one routinely, and the node does not use its value.
-        if kind.sessionFacts.contains(.setsForStatement) { names += lease.changedVariableNames.filter { $0 != "max_statement_time" } }
-        if lease.connection.session.sqlMode != lease.sqlModeBefore, !statement.changesOnlySession { names.append("sql_mode") }
+        if kind.sessionFacts.contains(.setsForStatement) {
+            names += lease.changedVariableNames.filter { $0 != "max_statement_time" }
+        }
+        if lease.connection.session.sqlMode != lease.sqlModeBefore, !statement.changesOnlySession {
+            names.append("sql_mode")
+        }
         guard !names.isEmpty else { return done() }
-        lease.query("VALUES (\(([Self.countColumns] + names.map(valueColumn)).joined(separator: ", "))) LIMIT 1") { [names] result in
+        lease.query("VALUES (\(([Self.countColumns] + names.map(valueColumn)).joined(separator: ", "))) LIMIT 1") {
+            [names] result in
             if let row = (try? result.get())?.rows.first {
                 saveCounts(row)
-                for (name, value) in zip(names, row.dropFirst(Self.counts.count)) { lease.connection.session.record(variable: name, value) }
+                for (name, value) in zip(names, row.dropFirst(Self.counts.count)) {
+                    lease.connection.session.record(variable: name, value)
+                }
             }
             done()
         }
     }
 
-    /// A binary column has the variable's value, whatever `character_set_results` is. VALUES cuts a value to the length of its type, which
-    /// for ON and OFF is 1, so the type is widened.
-    private func valueColumn(_ name: String) -> String { "COALESCE(CAST(@@SESSION.\(serverName(name)) AS BINARY), CAST(NULL AS BINARY(100000)))" }
+    /// A binary column has the variable's value, whatever `character_set_results` is. VALUES cuts a value to the length
+    /// of its type, which for ON and OFF is 1, so the type is widened.
+    private func valueColumn(_ name: String) -> String {
+        "COALESCE(CAST(@@SESSION.\(serverName(name)) AS BINARY), CAST(NULL AS BINARY(100000)))"
+    }
 
     private static func isConstant(_ statement: Statement) -> Bool {
         let kind = statement.classification
@@ -125,7 +147,8 @@ struct StateReader {
 
     /// MariaDB 11.1 renamed the transaction characteristics, and warns about the old names.
     private func serverName(_ name: String) -> String {
-        name.hasPrefix("tx_") && !lease.connection.serverVersion.contains("10.11.") ? "transaction_" + name.dropFirst("tx_".count) : name
+        name.hasPrefix("tx_") && !lease.connection.serverVersion.contains("10.11.")
+            ? "transaction_" + name.dropFirst("tx_".count) : name
     }
 
     /// Call this before a query of the node's own that precedes a statement.
@@ -167,7 +190,11 @@ struct StateReader {
 
     /// Returns a literal that means the same in every `sql_mode` and character set.
     private static func literal(_ text: String) -> String {
-        let isPlain = !text.isEmpty && text.utf8.allSatisfy { (0x20..<0x7f).contains($0) && $0 != UInt8(ascii: "'") && $0 != UInt8(ascii: "\\") }
+        let isPlain =
+            !text.isEmpty
+            && text.utf8.allSatisfy {
+                (0x20..<0x7f).contains($0) && $0 != UInt8(ascii: "'") && $0 != UInt8(ascii: "\\")
+            }
         return isPlain ? "'\(text)'" : SQLText.hexLiteral(Array(text.utf8))
     }
 }

@@ -10,7 +10,8 @@ extension Statement {
         return Mentions(identifiers, in: current)
     }
 
-    /// An EXECUTE mentions the names in the text that it runs. A prepared statement runs in the database in which it was prepared.
+    /// An EXECUTE mentions the names in the text that it runs. A prepared statement runs in the database in which it
+    /// was prepared.
     func mentions(in current: [UInt8]?, mode: LexicalMode) -> Mentions {
         let dynamic: Set<String>? = classification.dynamicStatement?.identifiers
         if classification.sessionFacts.contains(.executesPrepared) { return Mentions(inAnyDatabase: dynamic) }

@@ -33,14 +33,17 @@ struct TransactionIDRecorder {
     }
 
     private func transactionIDInDoubt(before statement: LocalStatement) -> TransactionID? {
-        if case .inDoubt(let id) = scope.localState.transactionIDStatus, !statement.classification.sessionFacts.contains(.readsDiagnostics) {
+        if case .inDoubt(let id) = scope.localState.transactionIDStatus,
+            !statement.classification.sessionFacts.contains(.readsDiagnostics)
+        {
             id
         } else {
             nil
         }
     }
 
-    /// Does the next step that must precede the statement, then calls `proceed` with the updated plan. Refuses the statement if the step fails.
+    /// Does the next step that must precede the statement, then calls `proceed` with the updated plan. Refuses the
+    /// statement if the step fails.
     func prepare(_ statement: LocalStatement, proceed: @escaping (LocalStatement) -> Void) {
         lease.mayCommit = false
         if let id = transactionIDInDoubt(before: statement) { return checkTransactionStillOpen(id, statement, proceed) }
@@ -72,7 +75,8 @@ struct TransactionIDRecorder {
             guard !plan.id.isAutomatic else { return }
             if let beginError { refuseAutocommitStatement(statement, .database(beginError), plan.id) } else { insert() }
         }
-        // A node's own ID is sent without waiting. If it alone were committed, the client would get an error instead of a wrong result.
+        // A node's own ID is sent without waiting. If it alone were committed, the client would get an error instead of
+        // a wrong result.
         if plan.id.isAutomatic { insert() }
     }
 
@@ -83,7 +87,11 @@ struct TransactionIDRecorder {
     }
 
     /// Refuses the rest of the transaction if an earlier error has rolled it back, together with its ID.
-    private func checkTransactionStillOpen(_ id: TransactionID, _ statement: LocalStatement, _ proceed: @escaping (LocalStatement) -> Void) {
+    private func checkTransactionStillOpen(
+        _ id: TransactionID,
+        _ statement: LocalStatement,
+        _ proceed: @escaping (LocalStatement) -> Void
+    ) {
         lease.query(Self.statusProbeSQL) { result in
             scope.localState.clearTransactionIDDoubt()
             if case .failure(let error) = result { return refuseInTransaction(statement, .database(error), id) }
@@ -93,7 +101,11 @@ struct TransactionIDRecorder {
         }
     }
 
-    private func storeInOpenTransaction(_ id: TransactionID, _ statement: LocalStatement, _ next: @escaping (TransactionIDPlan.Step?) -> Void) {
+    private func storeInOpenTransaction(
+        _ id: TransactionID,
+        _ statement: LocalStatement,
+        _ next: @escaping (TransactionIDPlan.Step?) -> Void
+    ) {
         lease.query(Self.statusProbeSQL) { result in
             if case .failure(let error) = result { return refuseInTransaction(statement, .database(error), id) }
             if !connection.inTransaction {
@@ -101,17 +113,25 @@ struct TransactionIDRecorder {
                 if connection.autocommit { return next(.begin) }
             }
             guard let present = connection.transaction?.id else {
-                return insertIDRow(id) { failure in if let failure { refuseInTransaction(statement, failure, id) } else { next(nil) } }
+                return insertIDRow(id) { failure in
+                    if let failure { refuseInTransaction(statement, failure, id) } else { next(nil) }
+                }
             }
             if present == id { return next(nil) }
             connections.statementEnded()
             statement.refuse(
-                ReplyError(.badRequest, "this transaction has the id \(present) already; the statement was not run, send it without .id"))
+                ReplyError(
+                    .badRequest,
+                    "this transaction has the id \(present) already; the statement was not run, send it without .id"
+                )
+            )
         }
     }
 
     private func insertIDRow(_ id: TransactionID, obeysFence: Bool = false, done: @escaping (Failure?) -> Void) {
-        guard let time = outcomes.uptimeClock, outcomes.assignID(id, on: connection, obeysFence: obeysFence) else { return done(.stillOpen) }
+        guard let time = outcomes.uptimeClock, outcomes.assignID(id, on: connection, obeysFence: obeysFence) else {
+            return done(.stillOpen)
+        }
         lease.query(OutcomeTable.insertSQL(id, nowMs: time.uptimeMs(nowMs: EventLoop.nowMs()))) { result in
             guard case .failure(let error) = result else { return done(nil) }
             outcomes.transactionEnded(on: connection)
@@ -136,23 +156,29 @@ struct TransactionIDRecorder {
         }
     }
 
-    /// Ends the INSERT of a COMMIT's ID if it waits for a global read lock, so that the COMMIT goes ahead without the ID.
+    /// Ends the INSERT of a COMMIT's ID if it waits for a global read lock, so that the COMMIT goes ahead without the
+    /// ID.
     ///
-    /// A lock that is only requested lets a COMMIT pass, and may itself wait for a statement that needs this transaction's row locks.
-    /// The server does not detect that deadlock.
+    /// A lock that is only requested lets a COMMIT pass, and may itself wait for a statement that needs this
+    /// transaction's row locks. The server does not detect that deadlock.
     func cancelInsertIfBlocked() {
         let environment: SessionEnvironment = scope.environment
         environment.loop.after(milliseconds: Self.blockedInsertCheckMs) {
             guard lease.isActive else { return }
-            environment.administratorConnection.query(OutcomeTable.runningInsertSQL(connectionID: connection.connectionID)) { result in
-                guard lease.isActive, case .success(let found) = result, let queryID = found["query_id"].flatMap({ UInt64($0) }) else { return }
+            environment.administratorConnection.query(
+                OutcomeTable.runningInsertSQL(connectionID: connection.connectionID)
+            ) { result in
+                guard lease.isActive, case .success(let found) = result,
+                    let queryID = found["query_id"].flatMap({ UInt64($0) })
+                else { return }
                 guard found["state"] == "Waiting for backup lock" else { return cancelInsertIfBlocked() }
                 environment.administratorConnection.query("KILL QUERY ID \(queryID)") { _ in }
             }
         }
     }
 
-    /// Refuses a COMMIT that has not run, because the ID before it could not be stored. `otherwise` is called if the transaction is gone too.
+    /// Refuses a COMMIT that has not run, because the ID before it could not be stored. `otherwise` is called if the
+    /// transaction is gone too.
     func refuseCommit(_ statement: LocalStatement, lacking id: TransactionID, otherwise: @escaping () -> Void) {
         outcomes.transactionEnded(on: connection)
         guard lease.isActive else { return otherwise() }
@@ -176,12 +202,20 @@ struct TransactionIDRecorder {
                 scope.localState.markTransactionIDInDoubt(id)
             }
         }
-        outcomes.statementEnded(statement.classification, on: connection, succeeded: (try? end.get()) != nil, gtid: stream.gtid)
+        outcomes.statementEnded(
+            statement.classification,
+            on: connection,
+            succeeded: (try? end.get()) != nil,
+            gtid: stream.gtid
+        )
     }
 
     /// Does the plan's last step, then calls `finish` with the statement's final result.
     func completePlan(
-        _ plan: TransactionIDPlan, _ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream,
+        _ plan: TransactionIDPlan,
+        _ statement: LocalStatement,
+        _ end: ReplyStream.End,
+        _ stream: ReplyStream,
         finish: @escaping (ReplyStream.End) -> Void
     ) {
         let succeeded = (try? end.get()) != nil
@@ -191,19 +225,31 @@ struct TransactionIDRecorder {
         case .commit:
             guard lease.isActive else { return finish(end) }
             // If a trigger has changed the session, a client whose reply is lost must learn that its state is gone.
-            guard plan.id.isAutomatic, case .success(let result) = end, !stream.changedSession else { return commit(end, stream, finish) }
-            announce(result, of: statement, stream) { if lease.isActive { commit(end, stream, finish) } else { finish(end) } }
+            guard plan.id.isAutomatic, case .success(let result) = end, !stream.changedSession else {
+                return commit(end, stream, finish)
+            }
+            announce(result, of: statement, stream) {
+                if lease.isActive { commit(end, stream, finish) } else { finish(end) }
+            }
         case .storeAfter:
             outcomes.statementEnded(statement.classification, on: connection, succeeded: succeeded, gtid: stream.gtid)
             guard lease.isActive, succeeded else { return finish(end) }
             lease.cancelCommitTimeoutCheck()
             lease.mayCommit = false
-            insertIDRow(plan.id) { failure in if let failure { refuseInTransaction(statement, failure, plan.id) } else { finish(end) } }
+            insertIDRow(plan.id) { failure in
+                if let failure { refuseInTransaction(statement, failure, plan.id) } else { finish(end) }
+            }
         }
     }
 
-    /// Gives the slave the result and the session's LAST_INSERT_ID(), in case this node fails between the commit and the reply.
-    private func announce(_ result: ResultEnd, of statement: LocalStatement, _ stream: ReplyStream, then next: @escaping () -> Void) {
+    /// Gives the slave the result and the session's LAST_INSERT_ID(), in case this node fails between the commit and
+    /// the reply.
+    private func announce(
+        _ result: ResultEnd,
+        of statement: LocalStatement,
+        _ stream: ReplyStream,
+        then next: @escaping () -> Void
+    ) {
         let send: (UInt64) -> Void = { id in
             var result = result
             result.status?.remove(.inTransaction)
@@ -211,7 +257,9 @@ struct TransactionIDRecorder {
             (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedResult(result))
         }
         let known = scope.localState.lastInsertID
-        guard !stream.hasProbedInsertID, StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known) else {
+        guard !stream.hasProbedInsertID,
+            StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known)
+        else {
             send(known)
             return next()
         }
@@ -234,7 +282,8 @@ struct TransactionIDRecorder {
             }
         }
         if case .failure(let error) = end { return rollBack(error) }
-        // A connection that broke after the statement is in no transaction either. Its COMMIT must fail, because nothing was committed.
+        // A connection that broke after the statement is in no transaction either. Its COMMIT must fail, because
+        // nothing was committed.
         guard connection.inTransaction || !connection.isOpen else {
             // A routine has ended the transaction.
             outcomes.transactionEnded(on: connection, stream.gtid)
@@ -247,18 +296,21 @@ struct TransactionIDRecorder {
             stream.gtid = commit.position?.gtid ?? stream.gtid
             finish(
                 end.map { result in
-                    // The commit's reply has the status and the GTID that the statement would have reported under autocommit.
+                    // The commit's reply has the status and the GTID that the statement would have reported under
+                    // autocommit.
                     var result = result
                     result.sessionTrackingData += commit.sessionTrackingData
                     result.status = result.status.map { $0.subtracting(.inTransaction).union(commit.status ?? []) }
                     return result
-                })
+                }
+            )
         }
     }
 
     // MARK: Failures
 
-    /// Refuses a statement that is a transaction of its own. If the ID is committed already, replies with that earlier commit instead.
+    /// Refuses a statement that is a transaction of its own. If the ID is committed already, replies with that earlier
+    /// commit instead.
     private func refuseAutocommitStatement(_ statement: LocalStatement, _ failure: Failure, _ id: TransactionID) {
         if case .database(let error) = failure, error.lostConnection { return connectionLost(statement, error) }
         lease.query(Self.rollbackSQL) { _ in
@@ -266,13 +318,19 @@ struct TransactionIDRecorder {
             if id.isAutomatic {
                 // After `idGone` the slave sends the statement again without an ID.
                 let isFirstRun = if case .database = failure { !statement.options.isRepetition } else { false }
-                return statement.refuse(isFirstRun ? .transactionGone(id) : .notRepeated("its first run may still commit"))
+                return statement.refuse(
+                    isFirstRun ? .transactionGone(id) : .notRepeated("its first run may still commit")
+                )
             }
             guard case .alreadyCommitted = failure else { return statement.refuse(Self.replyError(failure, id)) }
             OutcomeLookup(scope.environment).findLocally(id) { result in
-                guard case .success(.committed(let gtid)?) = result else { return statement.refuse(Self.replyError(.stillOpen, id)) }
+                guard case .success(.committed(let gtid)?) = result else {
+                    return statement.refuse(Self.replyError(.stillOpen, id))
+                }
                 let counts: [ReplyField] = [.number("affected", 0), .number("insert_id", 0), .number("warnings", 0)]
-                statement.replies.commandSucceeded([.text("outcome", "committed")] + counts + [.text("gtid", Position(gtid).description)])
+                statement.replies.commandSucceeded(
+                    [.text("outcome", "committed")] + counts + [.text("gtid", Position(gtid).description)]
+                )
                 statement.onOutcome(.succeeded())
             }
         }
@@ -302,19 +360,32 @@ struct TransactionIDRecorder {
         statement.refuseOrWait(error.replyBeforeStatement, scope.environment)
     }
 
-    private static func replyError(_ failure: Failure, _ id: TransactionID, isInTransaction: Bool = false) -> ReplyError {
+    private static func replyError(_ failure: Failure, _ id: TransactionID, isInTransaction: Bool = false) -> ReplyError
+    {
         let advice = "nothing more of this transaction is run: send ROLLBACK, then go on"
         let consequence = isInTransaction ? ", so \(advice)" : "; this was not run"
         switch failure {
         case .alreadyCommitted:
-            return ReplyError(.idCommitted, "the transaction with the id \(id) is committed already (.outcome \(id) gives its GTID)\(consequence)")
+            return ReplyError(
+                .idCommitted,
+                "the transaction with the id \(id) is committed already (.outcome \(id) gives its GTID)\(consequence)"
+            )
         case .stillOpen:
-            return ReplyError(.idOpen, "a transaction with the id \(id) is still open, or waits for enough nodes (see .outcome \(id))\(consequence)")
+            return ReplyError(
+                .idOpen,
+                """
+                a transaction with the id \(id) is still open, or waits for enough nodes (see .outcome \
+                \(id))\(consequence)
+                """
+            )
         case .database(let error):
             let grant = error.isAccessDenied ? "; GRANT INSERT (id, at_ms) ON ddbnode.outcomes to this account" : ""
             let reply =
                 error.isMissingTable
-                ? ReplyError(.notReady, "this master has no table for ids yet (ddbnode.outcomes), see its log; this was not run")
+                ? ReplyError(
+                    .notReady,
+                    "this master has no table for ids yet (ddbnode.outcomes), see its log; this was not run"
+                )
                 : error.reply.addingContext("storing the id \(id), so this was not run\(grant)")
             return isInTransaction ? reply.addingContext(advice) : reply
         }

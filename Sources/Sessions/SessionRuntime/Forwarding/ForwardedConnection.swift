@@ -34,11 +34,14 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     /// Whether the parts that arrive belong to a session that has ended.
     private var isBetweenSessions: Bool = false
     var onSendBufferDrained: (() -> Void)?
-    /// Called once, when the master has answered or the connection has closed. Its argument is true if the peer or the network has closed it.
+    /// Called once, when the master has answered or the connection has closed. Its argument is true if the peer or the
+    /// network has closed it.
     var onOpeningEnded: ((_ hasFailed: Bool) -> Void)?
 
     /// Takes ownership of the descriptor.
-    init(_ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to master: NodeAddress, generation: Int) throws(SystemError) {
+    init(_ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to master: NodeAddress, generation: Int)
+        throws(SystemError)
+    {
         self.master = master
         masterGeneration = generation
         channel = Channel(loop, try DescriptorReserve.requireUnreserved(descriptor))
@@ -56,7 +59,10 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     func greet(as node: NodeFacts) {
-        channel.write(node.gateway.map { ForwardingGreeting.line(fromGateway: $0.instance) } ?? ForwardingGreeting.line(from: node.id))
+        channel.write(
+            node.gateway.map { ForwardingGreeting.line(fromGateway: $0.instance) }
+                ?? ForwardingGreeting.line(from: node.id)
+        )
     }
 
     func send(_ request: ForwardedRequest) { channel.write { request.encode(into: &$0) } }
@@ -71,7 +77,8 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         channel.close()
     }
 
-    /// Kills the request in flight. Nothing waits for the network, because the master does not run a request that it has only in part.
+    /// Kills the request in flight. Nothing waits for the network, because the master does not run a request that it
+    /// has only in part.
     func killAndClose() {
         owner = nil
         if let level { send(level >= .fencedRecovery ? .kill : .interruption) }

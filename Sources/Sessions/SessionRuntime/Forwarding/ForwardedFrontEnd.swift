@@ -8,9 +8,11 @@ import PeerProtocol
 import SessionMachine
 import TextProtocol
 
-/// On the master: a connection from a slave or a gateway. It serves one session after another, and decodes their frames into requests.
+/// On the master: a connection from a slave or a gateway. It serves one session after another, and decodes their frames
+/// into requests.
 ///
-/// Each session is a new `ClientSession` with its own `ForwardedReplies`. One that has ended has no way to write to the channel or to close it.
+/// Each session is a new `ClientSession` with its own `ForwardedReplies`. One that has ended has no way to write to the
+/// channel or to close it.
 final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     private let channel: Channel
     private let service: ClientService
@@ -26,7 +28,13 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     /// Whether the sender has ended the session. All unread frames then belong to the next one.
     private var isSessionEnding: Bool = false
 
-    init(_ channel: Channel, from origin: ForwardingOrigin, _ service: ClientService, _ session: ClientSession, _ replies: ForwardedReplies) {
+    init(
+        _ channel: Channel,
+        from origin: ForwardingOrigin,
+        _ service: ClientService,
+        _ session: ClientSession,
+        _ replies: ForwardedReplies
+    ) {
         self.channel = channel
         self.origin = origin
         (host, remoteAddress) = (session.identity.host, session.identity.remoteAddress)
@@ -51,7 +59,8 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
         session.received(isInStep: isInStep)
     }
 
-    /// Handles the usual case without buffering: the input is one statement, with or without its options. Removes what it has decoded.
+    /// Handles the usual case without buffering: the input is one statement, with or without its options. Removes what
+    /// it has decoded.
     private func beginLoneStatement(_ bytes: inout UnsafeRawBufferPointer, _ session: ClientSession) -> Bool {
         while let frame = Packet.leadingPayload(in: bytes) {
             bytes = UnsafeRawBufferPointer(rebasing: bytes[(Packet.headerBytes + frame.count)...])
@@ -104,10 +113,14 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     private func beginNextSession() {
         reader.payloadBytesMax = 1
         var request: ForwardedRequest?
-        do throws(PacketError) { guard try reader.deliverNext({ request = ForwardedRequest($0) }) else { return } } catch { return channel.close() }
+        do throws(PacketError) {
+            guard try reader.deliverNext({ request = ForwardedRequest($0) }) else { return }
+        } catch { return channel.close() }
         service.idleFrontEnds.remove(self)
         let environment: SessionEnvironment = service.environment
-        guard case .beginSession? = request, service.hasFreeSlot, !environment.conditions.isStopping else { return channel.close() }
+        guard case .beginSession? = request, service.hasFreeSlot, !environment.conditions.isStopping else {
+            return channel.close()
+        }
         replies = ForwardedReplies(channel)
         let new: ClientSession = service.newSession(self, replies)
         session = new
@@ -125,7 +138,9 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     func nextRequest(bytesMax: Int) -> ClientRequest? {
         guard !hasFailed, !isSessionEnding else { return nil }
         // Until the first login, the channel keeps the small buffer that the text protocol has given it.
-        if session?.identity.maySendRequests == true { channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes }
+        if session?.identity.maySendRequests == true {
+            channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes
+        }
         let request: ClientRequest? = decodedRequest.take() ?? decodeRequest(bytesMax: bytesMax)
         if case .fatal? = request { hasFailed = true }
         return request
@@ -135,7 +150,9 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
         reader.payloadBytesMax = bytesMax
         var frame: ForwardedRequest?
         do throws(PacketError) {
-            while !isSessionEnding, try reader.deliverNext({ frame = ForwardedRequest($0) }) { if let request = accept(frame) { return request } }
+            while !isSessionEnding, try reader.deliverNext({ frame = ForwardedRequest($0) }) {
+                if let request = accept(frame) { return request }
+            }
             return nil
         } catch {
             guard reader.nextFirstByte != nil else { return nil }
@@ -154,7 +171,9 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
         return true
     }
 
-    func perform(_ command: Command) { session?.answer(ReplyError(.badRequest, "this command is not available in a forwarded session")) }
+    func perform(_ command: Command) {
+        session?.answer(ReplyError(.badRequest, "this command is not available in a forwarded session"))
+    }
 
     // MARK: Control
 

@@ -24,7 +24,9 @@ final class ForwardedReplies: ReplySink {
         if !isDetached { channel.write { part.encode(sequence: &packetSequenceNumber, into: &$0) } }
     }
 
-    func columns(_ columns: [ColumnDefinition]) { for index in columns.indices { send(.column(columns[index], isLast: index == columns.count - 1)) } }
+    func columns(_ columns: [ColumnDefinition]) {
+        for index in columns.indices { send(.column(columns[index], isLast: index == columns.count - 1)) }
+    }
     func row(_ row: borrowing ResultRow) { send(.row(row.payload)) }
     func rows(_ rows: RowPackets) { send(.rows(rows.bytes)) }
     func piece(_ piece: PayloadChunk) { send(.rowPiece(piece)) }

@@ -1,8 +1,8 @@
 import MariaDBConnector
 import MySQLProtocol
 
-/// Reassembles a large row that the master sends in chunks. If the master fails in the middle of the row, the client has received none of
-/// it and can still be sent an error.
+/// Reassembles a large row that the master sends in chunks. If the master fails in the middle of the row, the client
+/// has received none of it and can still be sent an error.
 struct ForwardedRow {
     /// A longer row is streamed to the client. The buffered bytes all belong to the row's first packet.
     private static let bufferedBytesMax = 4 << 20
@@ -24,7 +24,9 @@ struct ForwardedRow {
             let first = bufferedBytes
             bufferedBytes = []
             isStreamingToClient = true
-            first.withUnsafeBytes { replies.piece(PayloadChunk(bytes: $0, packetBytes: firstPacketBytes, isFirst: true, isLast: false)) }
+            first.withUnsafeBytes {
+                replies.piece(PayloadChunk(bytes: $0, packetBytes: firstPacketBytes, isFirst: true, isLast: false))
+            }
         }
     }
 }

@@ -11,7 +11,8 @@ import SessionMachine
 import StatementGate
 import TLS
 
-/// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the replies.
+/// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the
+/// replies.
 final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private let scope: SessionScope
     private var connectionRequest: MasterConnections.Request?
@@ -22,9 +23,11 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var pendingColumns: [ColumnDefinition] = []
     private var columnCount = 0
     private var hasTextRows = true
-    /// The rows of a statement that may have to run again. They outlive its connection, because an autocommit write may have committed.
+    /// The rows of a statement that may have to run again. They outlive its connection, because an autocommit write may
+    /// have committed.
     private var heldRows: ResultBuffer?
-    /// The rows of a plain read are never held. After those of other statements, the master may commit or read the session's state.
+    /// The rows of a plain read are never held. After those of other statements, the master may commit or read the
+    /// session's state.
     private var isPlainRead: Bool = false
 
     /// Whether the current request may commit, so that its reply acknowledges a write.
@@ -47,7 +50,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         isPlainRead = execution.statement.classification.isPlainRead
         let hasAccount: Bool = hasLogin
         let isOnGateway: Bool = scope.gatewayLogin != nil
-        let client = inPlace(&scope.state) { ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway) }
+        let client = inPlace(&scope.state) {
+            ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway)
+        }
         perform(leaveReplacedMaster() + scope.state.forwarding.execute(execution, for: client))
     }
 
@@ -55,7 +60,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func leaveReplacedMaster() -> [ForwardingMachine.Action] {
         guard connection != nil else { return [] }
         let isReplaced: Bool =
-            environment.node.masterAddress.map { $0 != dialedMasterAddress } ?? (environment.node.gateway?.isFormerMasterReplaced == true)
+            environment.node.masterAddress.map { $0 != dialedMasterAddress }
+            ?? (environment.node.gateway?.isFormerMasterReplaced == true)
         return isReplaced ? scope.state.forwarding.connectionLost(reason: "the master is another node now") : []
     }
 
@@ -80,7 +86,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     func killBeforeClosing() { if onOutcome != nil { connection.take()?.killAndClose() } }
 
-    func keepAlive() { if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) } }
+    func keepAlive() {
+        if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) }
+    }
 
     func resumeReply() { connection?.resumeReading() }
     var fileReceiver: (any FileReceiver)? { connection }
@@ -95,15 +103,22 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     func masterChanged() {
         let reason = "the master is another node now"
         guard dialedMasterAddress != environment.node.masterAddress else { return }
-        guard scope.state.forwarding.isRequestInFlight, let waiting = connection else { return abandonConnectionIfAny(reason: reason) }
+        guard scope.state.forwarding.isRequestInFlight, let waiting = connection else {
+            return abandonConnectionIfAny(reason: reason)
+        }
         // The former master may still report the statement's result, unless it has been silent for an election timeout.
-        let graceMs = environment.node.formerMasterHeardMs + environment.settings.failover.electionTimeoutMs - EventLoop.nowMs()
+        let graceMs =
+            environment.node.formerMasterHeardMs + environment.settings.failover.electionTimeoutMs - EventLoop.nowMs()
         environment.loop.after(milliseconds: max(0, graceMs)) { [weak self] in
-            if let self, connection === waiting, dialedMasterAddress != environment.node.masterAddress { abandonConnectionIfAny(reason: reason) }
+            if let self, connection === waiting, dialedMasterAddress != environment.node.masterAddress {
+                abandonConnectionIfAny(reason: reason)
+            }
         }
     }
 
-    func abandonConnectionIfAny(reason: String) { if connection != nil || connectionRequest != nil { reportConnectionLoss(reason) } }
+    func abandonConnectionIfAny(reason: String) {
+        if connection != nil || connectionRequest != nil { reportConnectionLoss(reason) }
+    }
 
     // MARK: Actions
 
@@ -124,10 +139,14 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     private func closeIfNamedLocksLost() { if scope.state.forwarding.takeLossOfNamedLocks() { onNamedLocksLost() } }
 
-    private func reportConnectionLoss(_ reason: String) { perform(scope.state.forwarding.connectionLost(reason: reason)) }
+    private func reportConnectionLoss(_ reason: String) {
+        perform(scope.state.forwarding.connectionLost(reason: reason))
+    }
 
     private func connect() {
-        guard let master = environment.node.masterAddress else { return reportConnectionLoss(environment.node.noMasterReason) }
+        guard let master = environment.node.masterAddress else {
+            return reportConnectionLoss(environment.node.noMasterReason)
+        }
         dialedMasterAddress = master
         let request: MasterConnections.Request = MasterConnections.Request(to: master) { [self] outcome in
             connectionRequest = nil
@@ -154,22 +173,37 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
         case .statement(let statement):
-            if scope.replies.hasMoreStatements, scope.state.forwarding.masterLevel >= .splitRequests { connection.send(.moreStatements) }
+            if scope.replies.hasMoreStatements, scope.state.forwarding.masterLevel >= .splitRequests {
+                connection.send(.moreStatements)
+            }
             connection.send(.statement(statement.sql, statement.form))
-        case .greeting: if connection.level == nil { connection.greet(as: environment.node) } else { connection.send(.beginSession) }
+        case .greeting:
+            if connection.level == nil {
+                connection.greet(as: environment.node)
+            } else {
+                connection.send(.beginSession)
+            }
         case .login:
             if let login = scope.gatewayLogin { return connection.send(.relayedLogin(login.request)) }
-            let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
-            if let account = scope.identity.account { connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes)) }
+            let secret = environment.sharedState.encryption.secret(
+                to: environment.node.masterAddress?.description ?? ""
+            )
+            if let account = scope.identity.account {
+                connection.send(.login(ForwardedLogin(account, by: secret).encodedBytes))
+            }
         case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
         // The master would read the name in a USE in the session's character set.
-        case .database(let name) where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .fencedRecovery:
+        case .database(let name)
+        where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .fencedRecovery:
             connection.send(.database(name))
         case .database(let name): run(SQLText.useStatement(name))
         case .identity:
             let identity = ForwardedIdentity(
-                id: scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID,
-                mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
+                id: scope.id,
+                isBoundToMaster: scope.state.isBoundToMaster,
+                lastInsertID: scope.localState.lastInsertID,
+                mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist
+            )
             connection.send(.identity(identity))
         case .beginSnapshot: run(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8))
         case .setting(let sql, _): run(sql)
@@ -188,7 +222,11 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     func receivedGreetingReply(_ line: [UInt8]) {
         guard let connection else { return }
-        if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.memberSet) {
+        if let problem = ForwardingGreeting.rejectionReason(
+            in: line,
+            from: dialedMasterAddress?.description ?? "-",
+            environment.node.memberSet
+        ) {
             return reportConnectionLoss(problem)
         }
         connection.level = ForwardingGreeting.level(line)
@@ -213,13 +251,15 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             return login.answer(challenge) { [weak connection] in connection?.send(.authResponse($0)) }
         case .announcedResult(let result): return scope.state.forwarding.resultAnnounced(result)
         // The master closes a session that has been idle for too long.
-        case .failed(let error) where scope.state.forwarding.isIdle: return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
+        case .failed(let error) where scope.state.forwarding.isIdle:
+            return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
         case .failed(let error): end = .error(error)
         case .ended(let result): end = result.hasMoreResults ? nil : .result(result)
         case .done(let fields): end = .fields(fields)
         case .column, .row, .rows:
             end = nil
-            guard !isPlainRead, scope.state.forwarding.mayRepeatStatement(isRecorded: scope.replies.isSummarizing), heldRows?.isFull != true
+            guard !isPlainRead, scope.state.forwarding.mayRepeatStatement(isRecorded: scope.replies.isSummarizing),
+                heldRows?.isFull != true
             else { break }
             let buffer: ResultBuffer = heldRows ?? ResultBuffer()
             heldRows = buffer
@@ -238,7 +278,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     func takeHeldRows() -> ResultBuffer? { heldRows.take() }
 
-    func connectionEnded(isMalformed: Bool) { if isMalformed { protocolViolated() } else { reportConnectionLoss("the connection to it ended") } }
+    func connectionEnded(isMalformed: Bool) {
+        if isMalformed { protocolViolated() } else { reportConnectionLoss("the connection to it ended") }
+    }
 
     /// Returns false for a malformed row.
     private func relay(_ part: ForwardedReply, to replies: some ResultSink<ReplyError>) -> Bool {
@@ -254,7 +296,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard !hasTextRows || RowFields.hasExactFieldCount(payload, count: columnCount) else { return false }
             replies.row(ResultRow(payload: payload))
         case .rows(let bytes):
-            guard let rows = RowPackets(leading: bytes, hasTextRows ? .text(columnCount: columnCount) : .binary), rows.bytes.count == bytes.count
+            guard let rows = RowPackets(leading: bytes, hasTextRows ? .text(columnCount: columnCount) : .binary),
+                rows.bytes.count == bytes.count
             else {
                 return false
             }
@@ -269,7 +312,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .progress(let report): replies.progress(report)
         case .ended(let end):
             // Other sessions must know of the write before this client does.
-            if mayCommit, !scope.replies.isMuted, let position = end.position { environment.sharedState.sessions.recordAcknowledged(position) }
+            if mayCommit, !scope.replies.isMuted, let position = end.position {
+                environment.sharedState.sessions.recordAcknowledged(position)
+            }
             replies.ended(end)
         case .failed(let error): replies.failed(error)
         case .done(let fields): scope.replies.commandSucceeded(fields)
@@ -280,7 +325,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     /// Drops the connection, because the session's state on the master is unknown after a protocol violation.
     private func protocolViolated() {
-        let reason = "the peer at \(environment.node.masterDescription) does not follow the forwarding protocol of this version"
+        let reason =
+            "the peer at \(environment.node.masterDescription) does not follow the forwarding protocol of this version"
         environment.log.warning("a session's connection to the master was dropped", ["why": reason])
         reportConnectionLoss(reason)
     }

@@ -17,7 +17,10 @@ final class IdleFrontEnds {
     /// Returns false if there is no room. These connections use only the descriptors that clients leave unused.
     func add(_ frontEnd: ForwardedFrontEnd) -> Bool {
         let slots: ClientSlots = environment.sharedState.slots
-        guard entries.count < min(Self.countMax, (environment.settings.limits.connectionsMax - slots.clientCount) / slots.loopCount) else {
+        guard
+            entries.count
+                < min(Self.countMax, (environment.settings.limits.connectionsMax - slots.clientCount) / slots.loopCount)
+        else {
             return false
         }
         entries[ObjectIdentifier(frontEnd)] = (frontEnd, EventLoop.nowMs())
@@ -29,6 +32,8 @@ final class IdleFrontEnds {
     /// Call this once a second.
     func sweep() {
         let isNeeded: Bool = environment.role == .master && !environment.sharedState.lacksDescriptors
-        for entry in Array(entries.values) where !isNeeded || EventLoop.nowMs() - entry.sinceMs > Self.idleMsMax { entry.frontEnd.close() }
+        for entry in Array(entries.values) where !isNeeded || EventLoop.nowMs() - entry.sinceMs > Self.idleMsMax {
+            entry.frontEnd.close()
+        }
     }
 }

@@ -5,9 +5,11 @@ import NodeCore
 import SessionMachine
 import SystemIO
 
-/// On a slave or a gateway: gives the sessions of one loop their connections to the master, and keeps those that sessions have left.
+/// On a slave or a gateway: gives the sessions of one loop their connections to the master, and keeps those that
+/// sessions have left.
 ///
-/// Only a few connections are being opened at a time. The master runs all TLS handshakes on one thread, where too many would time out together.
+/// Only a few connections are being opened at a time. The master runs all TLS handshakes on one thread, where too many
+/// would time out together.
 final class MasterConnections {
     enum Outcome {
         case open(ForwardedConnection)
@@ -38,10 +40,13 @@ final class MasterConnections {
 
     /// Completes the request once, possibly before it returns, unless it is cancelled.
     ///
-    /// - Parameter isUrgent: whether a transaction waits for the connection, and other sessions may take its locks and insert IDs meanwhile.
+    /// - Parameter isUrgent: whether a transaction waits for the connection, and other sessions may take its locks and
+    ///   insert IDs meanwhile.
     func submit(_ request: Request, isUrgent: Bool) {
         while let connection = idle.popLast()?.connection {
-            if isCurrent(connection), connection.master == request.master { return request.done.take()?(.open(connection)) ?? () }
+            if isCurrent(connection), connection.master == request.master {
+                return request.done.take()?(.open(connection)) ?? ()
+            }
             connection.close()
         }
         if isUrgent { urgentRequests.append(request) } else { otherRequests.append(request) }
@@ -57,10 +62,14 @@ final class MasterConnections {
 
     /// Ends the session of a connection that has no request in flight.
     func release(_ connection: ForwardedConnection) {
-        guard connection.level?.reusesConnections == true, isCurrent(connection), idle.count < Self.idleCountMax else { return connection.close() }
+        guard connection.level?.reusesConnections == true, isCurrent(connection), idle.count < Self.idleCountMax else {
+            return connection.close()
+        }
         connection.endSession()
         idle.append((connection, EventLoop.nowMs()))
-        if !urgentRequests.isEmpty || !otherRequests.isEmpty { environment.loop.after(milliseconds: 0) { [self] in serveFromIdle() } }
+        if !urgentRequests.isEmpty || !otherRequests.isEmpty {
+            environment.loop.after(milliseconds: 0) { [self] in serveFromIdle() }
+        }
     }
 
     /// Call this when a connection has turned out to be broken, because the others probably are too.
@@ -69,7 +78,9 @@ final class MasterConnections {
     /// Call this once a second.
     func sweep() {
         if environment.sharedState.lacksDescriptors { return closeIdle() }
-        for entry in idle where !isCurrent(entry.connection) || EventLoop.nowMs() - entry.sinceMs > Self.idleMsMax { entry.connection.close() }
+        for entry in idle where !isCurrent(entry.connection) || EventLoop.nowMs() - entry.sinceMs > Self.idleMsMax {
+            entry.connection.close()
+        }
         idle.removeAll { !$0.connection.isOpen }
         urgentRequests.removeAll { $0.done == nil }
         otherRequests.removeAll { $0.done == nil }
@@ -80,28 +91,49 @@ final class MasterConnections {
     }
 
     private func takeNextRequest() -> Request? {
-        while let request = urgentRequests.popFirst() ?? otherRequests.popFirst() { if request.done != nil { return request } }
+        while let request = urgentRequests.popFirst() ?? otherRequests.popFirst() {
+            if request.done != nil { return request }
+        }
         return nil
     }
 
-    private func serveFromIdle() { while !idle.isEmpty, let request = takeNextRequest() { submit(request, isUrgent: true) } }
+    private func serveFromIdle() {
+        while !idle.isEmpty, let request = takeNextRequest() { submit(request, isUrgent: true) }
+    }
 
-    private func dialNext() { while openingCount < Self.openingCountMax, let request = takeNextRequest() { dial(request) } }
+    private func dialNext() {
+        while openingCount < Self.openingCountMax, let request = takeNextRequest() { dial(request) }
+    }
 
     private func dial(_ request: Request) {
         openingCount += 1
         let (master, generation): (NodeAddress, Int) = (request.master, environment.conditions.masterGeneration)
         // The link to the master keeps its address current.
-        let dialer: Dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, .lastKnown, timeoutMs: Self.connectTimeoutMs) {
-            this, result in
+        let dialer: Dialer = Dialer(
+            environment.loop,
+            for: self,
+            host: master.host,
+            port: master.port,
+            .lastKnown,
+            timeoutMs: Self.connectTimeoutMs
+        ) {
+            this,
+            result in
             request.dialer = nil
             do throws(SystemError) {
                 let environment: SessionEnvironment = this.environment
                 let connection: ForwardedConnection = try ForwardedConnection(
-                    environment.loop, try result.get(), environment.sharedState.encryption, to: master, generation: generation)
+                    environment.loop,
+                    try result.get(),
+                    environment.sharedState.encryption,
+                    to: master,
+                    generation: generation
+                )
                 guard connection.isOpen else { return this.dialFailed(request, reason: "TLS could not be started") }
                 environment.sharedState.recordDial(failure: nil)
-                connection.onOpeningEnded = { this.openingEnded(failure: $0 ? "the connection to it ended" : nil, master) }
+                connection.onOpeningEnded = {
+                    this.openingEnded(failure: $0 ? "the connection to it ended" : nil, master)
+                }
                 request.done.take()?(.open(connection))
             } catch {
                 this.dialFailed(request, reason: "\(error)")
@@ -124,7 +156,9 @@ final class MasterConnections {
         guard !urgentRequests.isEmpty || !otherRequests.isEmpty else { return }
         environment.loop.after(milliseconds: 0) { [self] in
             if let failure {
-                for request in urgentRequests + otherRequests where request.master == master { request.done.take()?(.failed(reason: failure)) }
+                for request in urgentRequests + otherRequests where request.master == master {
+                    request.done.take()?(.failed(reason: failure))
+                }
             }
             dialNext()
         }

@@ -16,9 +16,17 @@ final class GatewayLogin {
     /// Nil once the client's handshake is over.
     private var client: (any LoginRelay)?
 
-    init(user: [UInt8], _ options: LoginOptions, saltSeed: [UInt8], certificateHash: [UInt8]?, _ client: any LoginRelay) {
-        request = RelayedLogin(user: user, saltSeed: saltSeed, answer: client.nativePasswordResponse?.answer, options: options)
-        if client.connectionAttributes.count <= Self.attributeBytesMax { request.attributes = client.connectionAttributes }
+    init(user: [UInt8], _ options: LoginOptions, saltSeed: [UInt8], certificateHash: [UInt8]?, _ client: any LoginRelay)
+    {
+        request = RelayedLogin(
+            user: user,
+            saltSeed: saltSeed,
+            answer: client.nativePasswordResponse?.answer,
+            options: options
+        )
+        if client.connectionAttributes.count <= Self.attributeBytesMax {
+            request.attributes = client.connectionAttributes
+        }
         request.certificateHash = certificateHash ?? []
         self.client = client
     }
@@ -26,7 +34,9 @@ final class GatewayLogin {
     /// After the handshake, a challenge gets the empty response, which is right for an account without a password.
     func answer(_ challenge: [UInt8], done: @escaping ([UInt8]) -> Void) {
         // A client keeps the last salt for COM_CHANGE_USER, so it gets the database's only if that is necessary.
-        let isAnswered: Bool = request.answer == [] && challenge.withUnsafeBytes { AuthSwitch(payload: $0) }?.plugin == NativePassword.plugin
+        let isAnswered: Bool =
+            request.answer == []
+            && challenge.withUnsafeBytes { AuthSwitch(payload: $0) }?.plugin == NativePassword.plugin
         guard let client, !isAnswered else { return done([]) }
         hasChallengedClient = true
         client.forwardChallenge(challenge) { if let response = $0 { done(response) } }

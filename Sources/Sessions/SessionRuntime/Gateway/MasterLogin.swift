@@ -15,7 +15,12 @@ struct MasterLogin {
 
     private static let retryDelayMs: Int = 20
     private static let localOnlyError: ReplyError = ReplyError(
-        .auth, "the cluster asks for no password (authentication is \"none\"), so this gateway serves only clients of its own machine")
+        .auth,
+        """
+        the cluster asks for no password (authentication is \"none\"), so this gateway serves only clients of its own \
+        machine
+        """
+    )
 
     let scope: SessionScope
     let executor: ForwardingExecutor
@@ -47,11 +52,16 @@ struct MasterLogin {
             case .masterUnreachable(let reason):
                 let node: NodeConditions = environment.conditions
                 // A client answers only one round of challenges.
-                guard EventLoop.nowMs() < deadlineMs, node.hasEverBeenReady, !node.isStopping, !login.hasChallengedClient else {
+                guard EventLoop.nowMs() < deadlineMs, node.hasEverBeenReady, !node.isStopping,
+                    !login.hasChallengedClient
+                else {
                     return done(.failure(.noMasterForLogin(reason)))
                 }
-                environment.loop.after(milliseconds: Self.retryDelayMs) { if scope.identity.isConnected { attempt(untilMs: deadlineMs, done) } }
-            case .failed, .stateLost, .connectionLost, .commitInDoubt: done(.failure(.noMasterForLogin("the connection to it ended")))
+                environment.loop.after(milliseconds: Self.retryDelayMs) {
+                    if scope.identity.isConnected { attempt(untilMs: deadlineMs, done) }
+                }
+            case .failed, .stateLost, .connectionLost, .commitInDoubt:
+                done(.failure(.noMasterForLogin("the connection to it ended")))
             }
         }
     }
@@ -68,5 +78,7 @@ struct MasterLogin {
 }
 
 extension ReplyError {
-    package static func noMasterForLogin(_ reason: String) -> ReplyError { ReplyError(.masterUnreachable, "the master can't be reached (\(reason))") }
+    package static func noMasterForLogin(_ reason: String) -> ReplyError {
+        ReplyError(.masterUnreachable, "the master can't be reached (\(reason))")
+    }
 }

@@ -7,7 +7,8 @@ package import MariaDBConnector
 import NodeConfig
 package import NodeCore
 
-/// Gives a node's client loops access to its database: publishes the target and the sessions' defaults, and watches for changes.
+/// Gives a node's client loops access to its database: publishes the target and the sessions' defaults, and watches for
+/// changes.
 @LoopActor package final class ClientAccess {
     package let loops: ClientLoops
     package let outcomeMaintenance: OutcomeMaintenance
@@ -25,19 +26,33 @@ package import NodeCore
 
     /// - Parameter facts: returns the node's current state.
     package init(
-        _ context: NodeContext, on threads: ClientThreads, host: any SessionHost, admin: any AdminHandler,
+        _ context: NodeContext,
+        on threads: ClientThreads,
+        host: any SessionHost,
+        admin: any AdminHandler,
         facts: @escaping @LoopActor () -> NodeFacts
     ) {
         self.context = context
         currentFacts = facts
         let sharedState: SharedClientState = SharedClientState(
-            context.appliedPosition, context.encryption, connectionsMax: context.settings.pool.connectionsMax,
-            outputBytes: context.settings.limits.totalOutputBytesMax, loops: threads.clientThreads.count, writeGate: context.writeGate,
-            mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex, hasRecentReaders: context.database.hasRecentReaders,
-            pendingDDL: context.database.pendingDDL, schema: context.database.schema.shared)
-        outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) { facts().writeRefusal != nil || facts().delaysWrites }
+            context.appliedPosition,
+            context.encryption,
+            connectionsMax: context.settings.pool.connectionsMax,
+            outputBytes: context.settings.limits.totalOutputBytesMax,
+            loops: threads.clientThreads.count,
+            writeGate: context.writeGate,
+            mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex,
+            hasRecentReaders: context.database.hasRecentReaders,
+            pendingDDL: context.database.pendingDDL,
+            schema: context.database.schema.shared
+        )
+        outcomeMaintenance = OutcomeMaintenance(context, sharedState.outcomes) {
+            facts().writeRefusal != nil || facts().delaysWrites
+        }
         loops = ClientLoops(context.loop, context.log, sharedState, on: threads, host: host, admin: admin, facts: facts)
-        context.database.control.linkedConnections += [context.database.positionConnection, loops.privilegeWatch.connection]
+        context.database.control.linkedConnections += [
+            context.database.positionConnection, loops.privilegeWatch.connection,
+        ]
     }
 
     /// Sets the target of each loop's administrator connection. Nil means that the database is down.
@@ -48,7 +63,8 @@ package import NodeCore
     /// The `health` message about session defaults that the node does not support, or nil if there are none.
     package var defaultsProblem: String? { defaults.healthProblem }
 
-    /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
+    /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new
+    /// connections changed.
     ///
     /// - Parameter allowsNewParsing: whether a `sql_mode` that changes how SQL is parsed applies at once.
     package func reloadDefaults(allowsNewParsing: Bool, _ done: @escaping @LoopActor (Bool) -> Void) {
@@ -73,24 +89,32 @@ package import NodeCore
         }
     }
 
-    /// Opens new database connections with the settings for the node's current role. Sessions keep theirs until the role changes.
+    /// Opens new database connections with the settings for the node's current role. Sessions keep theirs until the
+    /// role changes.
     package func openDatabase() {
         let settings = context.settings
         // Every connection gets the same setup, so that the server parses SQL as the gate does.
         var setup = [defaults.connectionSetupSQL(statementMs: settings.limits.statementTimeoutMs)]
-        // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
+        // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges
+        // are.
         if currentFacts().statementRole == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
         if sequenceKeeper == nil { loops.sharedState.sequences.beginRun(nowNs: EventLoop.nowNanoseconds()) }
         if currentFacts().statementRole == .master, sequenceKeeper == nil, context.database.isPrivate {
             sequenceKeeper = context.adminTarget.map { SequenceKeeper(context, loops.sharedState, $0) }
         }
         var target = context.database.server?.clientTarget(
-            setup: setup, multiStatements: settings.session.allowsMultiStatements || settings.mysql.allowsMultiStatements)
+            setup: setup,
+            multiStatements: settings.session.allowsMultiStatements || settings.mysql.allowsMultiStatements
+        )
         target?.keepsAccountLimits = settings.authentication == .accounts
         let database = ClientDatabase(
-            target: target, defaults: defaults, administratorAccount: context.database.server?.administratorLogin,
-            grantingAccount: context.database.server?.grantingLogin, connectionIDProcedure: context.database.connectionIDProcedure,
-            statementMsMax: settings.limits.statementTimeoutMs)
+            target: target,
+            defaults: defaults,
+            administratorAccount: context.database.server?.administratorLogin,
+            grantingAccount: context.database.server?.grantingLogin,
+            connectionIDProcedure: context.database.connectionIDProcedure,
+            statementMsMax: settings.limits.statementTimeoutMs
+        )
         loops.loginQueue.setDatabaseTarget(target)
         loops.broadcast { $0.use(database) }
         loops.privilegeWatch.databaseOpened()

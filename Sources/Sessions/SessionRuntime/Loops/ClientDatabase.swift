@@ -14,8 +14,10 @@ package struct ClientDatabase: Sendable {
     /// The value of `limits.statementMs` in the target's setup.
     var statementMsMax: Int = 0
 
-    /// Returns the account that runs an administration statement for a client without its own account, or nil if the shared account suffices.
-    /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant every privilege.
+    /// Returns the account that runs an administration statement for a client without its own account, or nil if the
+    /// shared account suffices.
+    /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant
+    ///   every privilege.
     func account(for office: Classification.AdminScope, isOperator: Bool) -> DatabaseAccount? {
         switch office {
         case .server: administratorAccount

@@ -14,7 +14,9 @@ package import SystemIO
 
     package init(_ settings: NodeSettings) throws(SystemError) {
         var all: [(LoopExecutor, EventLoop)] = []
-        for number in 1...settings.clientLoopCount(cores: MachineResources().coreCount(schedulable: Int(ddb_core_count()))) {
+        for number
+            in 1...settings.clientLoopCount(cores: MachineResources().coreCount(schedulable: Int(ddb_core_count())))
+        {
             let executor = LoopExecutor("ddbnode.clients-\(number)")
             all.append((executor, try executor.makeLoop()))
         }
@@ -24,7 +26,8 @@ package import SystemIO
     }
 }
 
-/// An event loop that serves clients, and its thread. Its state is not Sendable, so the compiler confines it to that thread.
+/// An event loop that serves clients, and its thread. Its state is not Sendable, so the compiler confines it to that
+/// thread.
 package actor ClientLoop {
     nonisolated let executor: LoopExecutor
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
@@ -34,7 +37,13 @@ package actor ClientLoop {
     /// The actor runs on `executor`, which may get its event loop later.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
-    func startService(_ loop: sending EventLoop, _ common: SharedClientState, _ services: HostServices, _ node: NodeFacts, log: NodeLog) {
+    func startService(
+        _ loop: sending EventLoop,
+        _ common: SharedClientState,
+        _ services: HostServices,
+        _ node: NodeFacts,
+        log: NodeLog
+    ) {
         service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
     }
 

@@ -11,7 +11,8 @@ import Telemetry
 
 /// The node's handle on the client loops: distributes connections among them, and publishes the node's state to them.
 ///
-/// Updates are sent in order, as one batch at the end of the loop's turn, so that no session sees a half-applied change.
+/// Updates are sent in order, as one batch at the end of the loop's turn, so that no session sees a half-applied
+/// change.
 @LoopActor package final class ClientLoops: IterationEndWork {
     /// The node's facts are polled because some of them change with time alone, without an event.
     private static let factsPollIntervalMs = 50
@@ -23,7 +24,8 @@ import Telemetry
     private let clientLoops: [ClientLoop]
     /// Serves operators on the node's own loop, so that busy client loops cannot delay them.
     private let operatorLoop: ClientLoop
-    /// HTTP has its own loop, so that busy clients delay no health probe, and a flood of HTTP requests delays no client or election.
+    /// HTTP has its own loop, so that busy clients delay no health probe, and a flood of HTTP requests delays no client
+    /// or election.
     private let httpLoop: ClientLoop
     package let privilegeWatch: PrivilegeWatch
     package let loginQueue: LoginQueue
@@ -34,15 +36,26 @@ import Telemetry
 
     /// - Parameter facts: returns the node's current state.
     package init(
-        _ loop: EventLoop, _ log: NodeLog, _ sharedState: SharedClientState, on threads: ClientThreads, host: any SessionHost,
-        admin: any AdminHandler, facts: @escaping @LoopActor () -> NodeFacts
+        _ loop: EventLoop,
+        _ log: NodeLog,
+        _ sharedState: SharedClientState,
+        on threads: ClientThreads,
+        host: any SessionHost,
+        admin: any AdminHandler,
+        facts: @escaping @LoopActor () -> NodeFacts
     ) {
         self.loop = loop
         self.log = log
         self.sharedState = sharedState
         self.currentFacts = facts
         privilegeWatch = PrivilegeWatch(loop, sharedState.privilegeGeneration)
-        loginQueue = LoginQueue(loop, log, privilegeWatch, sharedState.privilegeGeneration, clientBudget: sharedState.poolBudget)
+        loginQueue = LoginQueue(
+            loop,
+            log,
+            privilegeWatch,
+            sharedState.privilegeGeneration,
+            clientBudget: sharedState.poolBudget
+        )
         publishedFacts = facts()
         operatorLoop = ClientLoop(LoopActor.executor)
         // This is safe because `operatorLoop` runs on the current loop and thread.
@@ -61,7 +74,10 @@ import Telemetry
         clientLoops = threads.clientThreads.map { begin($0, $1) }
         httpLoop = begin(threads.httpThread.0, threads.httpThread.1)
         scheduleFactsPoll()
-        sharedState.watchdog.watch(Dictionary(uniqueKeysWithValues: namedLoops.map { ($0.name, $0.loop.executor) }), log: log)
+        sharedState.watchdog.watch(
+            Dictionary(uniqueKeysWithValues: namedLoops.map { ($0.name, $0.loop.executor) }),
+            log: log
+        )
     }
 
     private var allLoops: [ClientLoop] { clientLoops + [operatorLoop, httpLoop] }
@@ -126,13 +142,24 @@ import Telemetry
     // MARK: Timers, queries and shutdown
 
     /// Applies the settings that can change at run time.
-    package func reloadSettings() { sharedState.outputBudget.bytesMax = currentFacts().settings.limits.totalOutputBytesMax }
+    package func reloadSettings() {
+        sharedState.outputBudget.bytesMax = currentFacts().settings.limits.totalOutputBytesMax
+    }
 
-    package func reportShortage(of kind: ResourceShortages.Kind) { if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) {
+        if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) }
+    }
 
-    /// Finds the sessions that are writing or have an open transaction, after all earlier messages are applied. See `ClientSession.activeWork`.
-    package func findActiveWork(endingReadersAfterMs milliseconds: Int, holdsReplayable: Bool, _ done: @escaping @LoopActor ([ActiveWork]) -> Void) {
-        collectFromAllLoops({ $0.activeWork(endingReadersAfterMs: milliseconds, holdsReplayable: holdsReplayable) }) { done($0.flatMap { $0 }) }
+    /// Finds the sessions that are writing or have an open transaction, after all earlier messages are applied. See
+    /// `ClientSession.activeWork`.
+    package func findActiveWork(
+        endingReadersAfterMs milliseconds: Int,
+        holdsReplayable: Bool,
+        _ done: @escaping @LoopActor ([ActiveWork]) -> Void
+    ) {
+        collectFromAllLoops({ $0.activeWork(endingReadersAfterMs: milliseconds, holdsReplayable: holdsReplayable) }) {
+            done($0.flatMap { $0 })
+        }
     }
 
     package func perform(_ kill: SessionKill, done: @escaping @LoopActor (SessionKill.Outcome) -> Void) {
@@ -140,20 +167,30 @@ import Telemetry
     }
 
     /// Returns this node's rows of the process list, built on the HTTP loop.
-    package func listProcesses(includingDatabaseThreads: Bool, _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
+    package func listProcesses(
+        includingDatabaseThreads: Bool,
+        _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void
+    ) {
         collectFromAllLoops({ $0.sessions.values.compactMap(\.process) }) { [httpLoop] found in
             httpLoop.post {
-                ProcessList.rows(found.flatMap { $0 }, includingDatabaseThreads: includingDatabaseThreads, $0.environment) { rows in
+                ProcessList.rows(
+                    found.flatMap { $0 },
+                    includingDatabaseThreads: includingDatabaseThreads,
+                    $0.environment
+                ) { rows in
                     LoopActor.post { done(rows) }
                 }
             }
         }
     }
 
-    /// Calls `done` with rows of `SessionRow.columnNames`. They are built on the HTTP loop, so that neither clients nor the node are delayed.
+    /// Calls `done` with rows of `SessionRow.columnNames`. They are built on the HTTP loop, so that neither clients nor
+    /// the node are delayed.
     package func listSessions(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         collectFromAllLoops({ $0.sessions.values.map(\.sessionRow) }) { [httpLoop] found in
-            httpLoop.post { SessionRow.listRows(found.flatMap { $0 }, $0.environment) { rows in LoopActor.post { done(rows) } } }
+            httpLoop.post {
+                SessionRow.listRows(found.flatMap { $0 }, $0.environment) { rows in LoopActor.post { done(rows) } }
+            }
         }
     }
 
@@ -162,9 +199,11 @@ import Telemetry
     /// - Parameter weightMs: the time that it stands for in the history, or nil if an operator has asked for it.
     package func sampleActivity(weightMs: Int?, _ done: @escaping @LoopActor @Sendable (ActivitySample) -> Void) {
         let beganMs: Int = EventLoop.nowMs()
-        collectFromAllLoops({ $0.sessions.values.compactMap { $0.sample(weightMs: weightMs ?? 0) } }) { [httpLoop] found in
+        collectFromAllLoops({ $0.sessions.values.compactMap { $0.sample(weightMs: weightMs ?? 0) } }) {
+            [httpLoop] found in
             httpLoop.post {
-                $0.activityProbe.complete(found.flatMap(\.self), seenAtMs: beganMs, isForOperator: weightMs == nil) { sample in
+                $0.activityProbe.complete(found.flatMap(\.self), seenAtMs: beganMs, isForOperator: weightMs == nil) {
+                    sample in
                     LoopActor.post { done(sample) }
                 }
             }
@@ -192,7 +231,8 @@ import Telemetry
 
     /// Runs `question` on every loop, after all earlier messages, and collects the results.
     private func collectFromAllLoops<Value: Sendable>(
-        _ question: @escaping @Sendable (ClientService) -> Value, _ done: @escaping @LoopActor ([Value]) -> Void
+        _ question: @escaping @Sendable (ClientService) -> Value,
+        _ done: @escaping @LoopActor ([Value]) -> Void
     ) {
         let answers = ResultCollector<Value>(allLoops.count, done)
         broadcast { service in

@@ -29,13 +29,16 @@ package struct HandshakeCollations: Equatable, Sendable {
             if let id = UInt16(key.dropFirst(Self.prefix.count)) { names[id] = name }
         }
         nameForUnknownID = variables[Self.prefix + "unknown"]
-        for pair in (variables[Self.prefix + "replacements"] ?? "").split(separator: ",").map({ $0.split(separator: "=") })
+        for pair in (variables[Self.prefix + "replacements"] ?? "").split(separator: ",").map({
+            $0.split(separator: "=")
+        })
         where pair.count == 2 && pair[0].hasPrefix("utf8") {
             replacements[pair[0] + "_general_ci"] = String(pair[1])
         }
     }
 
-    /// Returns the value of `LoginOptions.collation`. It throws the server's error for a character set in which SQL cannot be written.
+    /// Returns the value of `LoginOptions.collation`. It throws the server's error for a character set in which SQL
+    /// cannot be written.
     package func collation(forID id: UInt16) throws(ReplyError) -> String? {
         let name: String? = id == Self.filenameID ? "filename" : name(of: id) ?? nameForUnknownID
         if let charset = name.map({ String($0.prefix { $0 != "_" }) }), Self.unparsableCharsets.contains(charset) {
@@ -49,10 +52,12 @@ package struct HandshakeCollations: Equatable, Sendable {
         (names.isEmpty ? LoginOptions.builtInCollation(id: id) : names[id]).map { replacements[$0] ?? $0 }
     }
 
-    /// Replaces a collation that another node has chosen and this server does not know, as the server would replace its ID.
+    /// Replaces a collation that another node has chosen and this server does not know, as the server would replace its
+    /// ID.
     func adopting(_ options: LoginOptions) -> LoginOptions {
         // The catalog lists the UCA 14.0.0 collations without IDs, and every supported series has them.
-        guard let name = options.collation, !names.isEmpty, !name.contains("_uca1400_"), !names.values.contains(name) else { return options }
+        guard let name = options.collation, !names.isEmpty, !name.contains("_uca1400_"), !names.values.contains(name)
+        else { return options }
         var adopted: LoginOptions = options
         adopted.collation = (try? collation(forID: 0)) ?? nil
         return adopted

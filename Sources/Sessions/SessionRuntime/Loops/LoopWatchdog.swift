@@ -5,8 +5,8 @@ import Synchronization
 
 /// Notices that an event loop no longer runs what is posted to it, and tells the log and systemd.
 ///
-/// It runs on a queue of its own, because any loop may be the one that hangs. It counts its ticks instead of the time, so that a pause of
-/// the whole process does not look like a hang.
+/// It runs on a queue of its own, because any loop may be the one that hangs. It counts its ticks instead of the time,
+/// so that a pause of the whole process does not look like a hang.
 package final class LoopWatchdog: Sendable {
     private static let unansweredTicksMax: Int = 10
 
@@ -18,8 +18,12 @@ package final class LoopWatchdog: Sendable {
     init(tickMs: Int = 1000) { self.tickMs = tickMs }
 
     package var healthProblem: String? {
-        let hungLoop: String? = unansweredTicks.withLock { $0.filter { $0.value >= Self.unansweredTicksMax }.keys.min() }
-        return hungLoop.map { "The event loop \($0) hangs. Kill this process and start it again, unless its supervisor does so." }
+        let hungLoop: String? = unansweredTicks.withLock {
+            $0.filter { $0.value >= Self.unansweredTicksMax }.keys.min()
+        }
+        return hungLoop.map {
+            "The event loop \($0) hangs. Kill this process and start it again, unless its supervisor does so."
+        }
     }
 
     /// Feeds systemd's watchdog, unless a loop hangs. The main loop calls this regularly.

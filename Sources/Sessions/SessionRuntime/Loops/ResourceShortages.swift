@@ -1,6 +1,8 @@
 /// Tracks the resources that the node recently ran out of, causing it to reject or delay clients.
 package struct ResourceShortages: Sendable {
-    package enum Kind: CaseIterable, Sendable { case descriptors, clientSlots, databaseConnections, requestMemory, replyMemory }
+    package enum Kind: CaseIterable, Sendable {
+        case descriptors, clientSlots, databaseConnections, requestMemory, replyMemory
+    }
 
     private static let recentWindowMs = 10_000
 
@@ -13,7 +15,9 @@ package struct ResourceShortages: Sendable {
         return isNew
     }
 
-    func isRecent(_ kind: Kind, _ nowMs: Int) -> Bool { lastOccurrenceMs[kind].map { nowMs - $0 < Self.recentWindowMs } ?? false }
+    func isRecent(_ kind: Kind, _ nowMs: Int) -> Bool {
+        lastOccurrenceMs[kind].map { nowMs - $0 < Self.recentWindowMs } ?? false
+    }
 }
 
 extension ResourceShortages.Kind {
@@ -29,12 +33,21 @@ extension ResourceShortages.Kind {
 
     var healthMessage: String {
         switch self {
-        case .descriptors: "Clients are being rejected: the node has no descriptor left for them (raise its open-files limit)."
+        case .descriptors:
+            "Clients are being rejected: the node has no descriptor left for them (raise its open-files limit)."
         case .clientSlots: "Clients are being rejected: all connection slots are in use (limits.connectionsMax)."
         case .databaseConnections:
-            "The database is rejecting connections: it is at its limit (max_connections, error 1040); close those that bypass the node."
-        case .requestMemory: "Requests are being rejected: the memory for clients' requests is used up (limits.allRequestBytes)."
-        case .replyMemory: "Replies are being delayed: the memory for replies that clients have not read is used up (limits.allOutputBytes)."
+            """
+            The database is rejecting connections: it is at its limit (max_connections, error 1040); close those that \
+            bypass the node.
+            """
+        case .requestMemory:
+            "Requests are being rejected: the memory for clients' requests is used up (limits.allRequestBytes)."
+        case .replyMemory:
+            """
+            Replies are being delayed: the memory for replies that clients have not read is used up \
+            (limits.allOutputBytes).
+            """
         }
     }
 }

@@ -23,9 +23,13 @@ final class SessionDirectory: Sendable {
     func release(number: UInt32) { numbers.withLock { _ = $0.inUse.remove(number) } }
 
     /// The session IDs by database connection ID, for the connections that may hold named locks.
-    var lockHolders: [UInt: UInt32] { holders.withLock { Dictionary($0.values.map { ($0.connection, $0.session.rawValue) }) { first, _ in first } } }
+    var lockHolders: [UInt: UInt32] {
+        holders.withLock { Dictionary($0.values.map { ($0.connection, $0.session.rawValue) }) { first, _ in first } }
+    }
 
-    func setLockHolder(_ holder: (connection: UInt, session: SessionID)?, forClient client: UInt64) { holders.withLock { $0[client] = holder } }
+    func setLockHolder(_ holder: (connection: UInt, session: SessionID)?, forClient client: UInt64) {
+        holders.withLock { $0[client] = holder }
+    }
 
     /// The last write that the master has acknowledged to a client of this slave.
     var acknowledgedPosition: Position { acknowledged.withLock { $0 } }

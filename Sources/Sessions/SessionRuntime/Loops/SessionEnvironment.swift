@@ -20,12 +20,17 @@ package import StatementGate
     var sessionDelegate: (any SessionDelegate)? { get }
 }
 
-/// The requests that sessions make of a node with a database. The delegate runs on the node's loop, so sessions use `SessionEnvironment.callDelegate`.
+/// The requests that sessions make of a node with a database. The delegate runs on the node's loop, so sessions use
+/// `SessionEnvironment.callDelegate`.
 @LoopActor package protocol SessionDelegate: AnyObject, Sendable {
     /// The reason why clients' statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
     /// Replicates the global variables and the events that a client has changed, and reloads the defaults of sessions.
-    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void)
+    func serverStateChanged(
+        _ assignments: [GlobalAssignment],
+        by author: String,
+        _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
+    )
     /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)
     /// Whether the log certainly has another transaction at that position, because a failover rolled the original back.
@@ -70,7 +75,8 @@ package final class SessionEnvironment {
     package let authenticator: Authenticator
     package let admin: AdminGateway
     let pool: ConnectionPool
-    /// The connections of the node's own accounts. A session that needs one keeps its own meanwhile, so they have their own limit.
+    /// The connections of the node's own accounts. A session that needs one keeps its own meanwhile, so they have their
+    /// own limit.
     let privilegedPool: ConnectionPool
     /// The client numbers of the sessions that own a connection of `pool`.
     var connectionOwners: Set<UInt64> = []
@@ -92,35 +98,63 @@ package final class SessionEnvironment {
     /// The account shared by clients without their own. It keeps its last value while the database is down.
     private(set) var clientAccount: DatabaseAccount?
     private(set) var defaults = SessionDefaults()
-    // These two are derived from the session defaults and the node's facts, and cached because every statement needs them.
+    // These two are derived from the session defaults and the node's facts, and cached because every statement needs
+    // them.
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
     private let nodeView: NodeView
     private let delegate: (any SessionDelegate)?
 
-    init(_ loop: EventLoop, _ common: SharedClientState, _ services: HostServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
+    init(
+        _ loop: EventLoop,
+        _ common: SharedClientState,
+        _ services: HostServices,
+        _ facts: NodeFacts,
+        log: NodeLog,
+        meter: LoopMeter = LoopMeter()
+    ) {
         self.loop = loop
         self.sharedState = common
         self.log = log
         self.meter = meter
         delegate = services.delegate
         nodeView = NodeView(loop, facts) { services.host.publishFacts() }
-        pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.poolBudget, rights: common.privilegeGeneration)
+        pool = ConnectionPool(
+            loop,
+            limits: Self.poolLimits(facts.settings),
+            budget: common.poolBudget,
+            rights: common.privilegeGeneration
+        )
         privilegedPool = ConnectionPool(
-            loop, limits: PoolLimits(connectionsMax: common.privilegedPoolBudget.connectionsMax, idleMs: 1000), budget: common.privilegedPoolBudget,
-            rights: common.privilegeGeneration)
+            loop,
+            limits: PoolLimits(connectionsMax: common.privilegedPoolBudget.connectionsMax, idleMs: 1000),
+            budget: common.privilegedPoolBudget,
+            rights: common.privilegeGeneration
+        )
         administratorConnection = ControlConnection(loop)
         orphanedCommits = OrphanedCommits(common.poolBudget)
         authenticator = Authenticator(
-            nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
+            nodeView,
+            common.slots,
+            services.logins,
+            pool: pool,
+            lookups: administratorConnection,
+            rights: common.privilegeGeneration
+        )
         admin = AdminGateway(nodeView, services.admin, log: log)
         update(facts)
     }
 
-    /// The pool closes an idle connection before the server would, because a statement could otherwise meet it as it closes.
-    private static func poolLimits(_ settings: NodeSettings, _ defaults: SessionDefaults = SessionDefaults()) -> PoolLimits {
+    /// The pool closes an idle connection before the server would, because a statement could otherwise meet it as it
+    /// closes.
+    private static func poolLimits(_ settings: NodeSettings, _ defaults: SessionDefaults = SessionDefaults())
+        -> PoolLimits
+    {
         let serverMs: Int = min(defaults.waitTimeoutMs ?? .max, defaults.interactiveTimeoutMs ?? .max)
-        return PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: min(settings.pool.idleTimeoutMs, serverMs / 2))
+        return PoolLimits(
+            connectionsMax: settings.pool.connectionsMax,
+            idleMs: min(settings.pool.idleTimeoutMs, serverMs / 2)
+        )
     }
 
     // MARK: The node
@@ -139,7 +173,8 @@ package final class SessionEnvironment {
     var outcomes: OutcomeRegistry { sharedState.outcomes }
     /// Whether the database is down, or may stop at any moment because this master is handing over.
     var isLosingDatabase: Bool { conditions.delaysNewWrites || conditions.notReadyError != nil || !node.isDatabaseUp }
-    /// A commit that waits for a quorum must not be killed, because the database would then complete it without the quorum.
+    /// A commit that waits for a quorum must not be killed, because the database would then complete it without the
+    /// quorum.
     var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }
 
     package func update(_ facts: NodeFacts) {
@@ -148,7 +183,9 @@ package final class SessionEnvironment {
         conditions.replaysTransactions = replay != .off
         conditions.replaysAutocommitWrites = replay == .all
         conditions.allowsStandingDecisions = facts.settings.session.usesDirectPath
-        if (facts.masterAddress, facts.epoch, facts.roleChangeCount) != (node.masterAddress, node.epoch, node.roleChangeCount) {
+        if (facts.masterAddress, facts.epoch, facts.roleChangeCount) != (
+            node.masterAddress, node.epoch, node.roleChangeCount
+        ) {
             conditions.masterGeneration += 1
         }
         if replay != .off, facts.statementRole == .master, role == .slave, node.hasServedClients {
@@ -172,9 +209,11 @@ package final class SessionEnvironment {
         conditions.servesReads = facts.servesReads
     }
 
-    /// Runs `request` on the node's loop, and `done` on this one. Only a session that uses the local database may call this.
+    /// Runs `request` on the node's loop, and `done` on this one. Only a session that uses the local database may call
+    /// this.
     func callDelegate<Value: Sendable>(
-        _ request: @escaping @LoopActor @Sendable (any SessionDelegate, @escaping NodeView.Reply<Value>) -> Void, done: @escaping (Value) -> Void
+        _ request: @escaping @LoopActor @Sendable (any SessionDelegate, @escaping NodeView.Reply<Value>) -> Void,
+        done: @escaping (Value) -> Void
     ) {
         guard let delegate else { return assertionFailure("a gateway has no database to ask") }
         nodeView.callOnNodeLoop({ request(delegate, $0) }, done: done)
@@ -182,14 +221,19 @@ package final class SessionEnvironment {
 
     /// Records that a client's statement committed on this node, so that any read that follows its reply sees it.
     func recordCommit(_ gtid: GTID) {
-        if role == .master { appliedPosition.recordCommit(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
+        if role == .master {
+            appliedPosition.recordCommit(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs())
+        }
     }
 
-    package func reportShortage(of kind: ResourceShortages.Kind) { if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) {
+        if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) }
+    }
 
     // MARK: The database
 
-    /// Opens new connections to this database from now on. Sessions keep theirs, unless the server or its role is another.
+    /// Opens new connections to this database from now on. Sessions keep theirs, unless the server or its role is
+    /// another.
     func use(_ new: ClientDatabase) {
         // The first setup statement has the defaults, and the others depend on the role.
         if new.target?.endpoint != database?.target?.endpoint
@@ -206,18 +250,26 @@ package final class SessionEnvironment {
         for pool in [pool, privilegedPool] { pool.use(new.target, administrator: new.administratorAccount) }
     }
 
-    /// Finds out whether a connection has broken because the whole database is going away. The node learns of an exit only later.
+    /// Finds out whether a connection has broken because the whole database is going away. The node learns of an exit
+    /// only later.
     func checkWhetherDatabaseIsLost(_ done: @escaping (Bool) -> Void) {
         guard !isLosingDatabase, settings.database.mode == .private else { return done(isLosingDatabase) }
         administratorConnection.query("DO 0") { done((try? $0.get()) == nil) }
     }
 
     /// Whether the database is known to have no routine, trigger or view that reads a count of its caller.
-    var hasNoCountReaders: Bool { sharedState.schema.traits.isDisjoint(with: [SchemaTraits(reading: .all), .staleRoutine]) }
+    var hasNoCountReaders: Bool {
+        sharedState.schema.traits.isDisjoint(with: [SchemaTraits(reading: .all), .staleRoutine])
+    }
 
-    /// Calls `done` with whether the text reaches an object with the trait, or with nil if that cannot be found out now.
-    func check(_ text: @autoclosure () -> Mentions, reaches trait: SchemaTraits, along path: SchemaIndex.Path = .all, done: @escaping (Bool?) -> Void)
-    {
+    /// Calls `done` with whether the text reaches an object with the trait, or with nil if that cannot be found out
+    /// now.
+    func check(
+        _ text: @autoclosure () -> Mentions,
+        reaches trait: SchemaTraits,
+        along path: SchemaIndex.Path = .all,
+        done: @escaping (Bool?) -> Void
+    ) {
         sharedState.schema.check(text(), reaches: trait, along: path, on: loop, done: done)
     }
 
@@ -235,13 +287,16 @@ package final class SessionEnvironment {
 
     // MARK: Values for drivers
 
-    /// A 10.x version gets the prefix `5.5.5-`, because clients older than MariaDB 11 read only the first number and must not find 10 there.
+    /// A 10.x version gets the prefix `5.5.5-`, because clients older than MariaDB 11 read only the first number and
+    /// must not find 10 there.
     package var serverVersion: String {
         let version = node.databaseVersion.first?.isNumber ?? false ? node.databaseVersion : "10.11.0-MariaDB"
         return version.hasPrefix("10.") ? "5.5.5-\(version)" : version
     }
 
-    package var handshakeDefaults: (collation: UInt8, status: ServerStatus) { (defaults.collationID, defaults.statusFlags) }
+    package var handshakeDefaults: (collation: UInt8, status: ServerStatus) {
+        (defaults.collationID, defaults.statusFlags)
+    }
     package var handshakeCollations: HandshakeCollations { defaults.collations }
 
     // MARK: Limits
@@ -253,9 +308,13 @@ package final class SessionEnvironment {
     /// The memory for the requests of all clients. One request of the largest size always fits.
     var allRequestBytesMax: Int {
         max(
-            settings.limits.totalRequestBytesMax, settings.limits.requestBytesMax,
-            defaults.maxAllowedPacketBytes > 64 << 20 ? forwardedRequestBytesMax : 0)
+            settings.limits.totalRequestBytesMax,
+            settings.limits.requestBytesMax,
+            defaults.maxAllowedPacketBytes > 64 << 20 ? forwardedRequestBytesMax : 0
+        )
     }
     /// The number of further request bytes that one client may buffer now.
-    package var availableRequestBytes: Int { max(0, allRequestBytesMax - sharedState.requestBytes) + RequestPipeline.budgetExemptBytes }
+    package var availableRequestBytes: Int {
+        max(0, allRequestBytesMax - sharedState.requestBytes) + RequestPipeline.budgetExemptBytes
+    }
 }

@@ -39,9 +39,16 @@ package final class SharedClientState: Sendable {
     private let retainedConnectionCount = Atomic<Int>(0)
     /// - Parameter loops: the number of loops that serve clients.
     package init(
-        _ applied: AppliedPosition, _ encryption: Encryption = Encryption(nil, isRequired: false), connectionsMax: Int, outputBytes: Int,
-        loops: Int = 1, writeGate: WriteGate = WriteGate(), mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
-        hasRecentReaders: SharedFlag = SharedFlag(), pendingDDL: PendingDDL? = nil, schema: SharedSchema = SharedSchema()
+        _ applied: AppliedPosition,
+        _ encryption: Encryption = Encryption(nil, isRequired: false),
+        connectionsMax: Int,
+        outputBytes: Int,
+        loops: Int = 1,
+        writeGate: WriteGate = WriteGate(),
+        mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
+        hasRecentReaders: SharedFlag = SharedFlag(),
+        pendingDDL: PendingDDL? = nil,
+        schema: SharedSchema = SharedSchema()
     ) {
         self.schema = schema
         sequences = SequenceWatch(schema)
@@ -65,7 +72,9 @@ package final class SharedClientState: Sendable {
     // MARK: Gateways
 
     /// - Parameter gateway: nil if the master no longer accepts new sessions of the instance.
-    package func setAdmission(_ gateway: AdmittedGateway?, of instance: String) { admittedGateways.withLock { $0[instance] = gateway } }
+    package func setAdmission(_ gateway: AdmittedGateway?, of instance: String) {
+        admittedGateways.withLock { $0[instance] = gateway }
+    }
 
     /// Call this when a gateway first learns that it may open sessions here.
     package func gatewayArrived() { insertDelay.gatewayArrived(nowMs: EventLoop.nowMs()) }
@@ -75,13 +84,18 @@ package final class SharedClientState: Sendable {
     // MARK: Memory
 
     var requestBytes: Int { totalRequestBytes.load(ordering: .relaxed) }
-    func adjustCount(requestBytes change: Int) { if change != 0 { totalRequestBytes.wrappingAdd(change, ordering: .relaxed) } }
+    func adjustCount(requestBytes change: Int) {
+        if change != 0 { totalRequestBytes.wrappingAdd(change, ordering: .relaxed) }
+    }
 
     // MARK: Connections
 
-    func adjustCount(retainedConnections change: Int) { if change != 0 { retainedConnectionCount.wrappingAdd(change, ordering: .relaxed) } }
+    func adjustCount(retainedConnections change: Int) {
+        if change != 0 { retainedConnectionCount.wrappingAdd(change, ordering: .relaxed) }
+    }
 
-    /// The pool as operators see it. A connection without state counts as idle, because any session that lacks one can have it.
+    /// The pool as operators see it. A connection without state counts as idle, because any session that lacks one can
+    /// have it.
     package var poolUsage: (inUse: Int, idle: Int, waiting: Int) {
         let inUse = poolBudget.inUseCount + privilegedPoolBudget.inUseCount
         let retained = retainedConnectionCount.load(ordering: .relaxed)
@@ -91,7 +105,9 @@ package final class SharedClientState: Sendable {
     // MARK: Damaged tables
 
     /// Called with each error of a client's statement on this node's database.
-    func recordIfTableDamage(_ error: DatabaseError) { if error.isTableDamage { hasSeenTableDamage.store(true, ordering: .relaxed) } }
+    func recordIfTableDamage(_ error: DatabaseError) {
+        if error.isTableDamage { hasSeenTableDamage.store(true, ordering: .relaxed) }
+    }
 
     /// Whether a statement has failed on a damaged table since the last call.
     package func consumeTableDamage() -> Bool { hasSeenTableDamage.exchange(false, ordering: .relaxed) }
@@ -99,21 +115,29 @@ package final class SharedClientState: Sendable {
     // MARK: Shortages
 
     /// Records a shortage. Returns true if there was no recent one of this kind.
-    func reportShortage(of kind: ResourceShortages.Kind) -> Bool { shortages.withLock { $0.record(kind, nowMs: EventLoop.nowMs()) } }
+    func reportShortage(of kind: ResourceShortages.Kind) -> Bool {
+        shortages.withLock { $0.record(kind, nowMs: EventLoop.nowMs()) }
+    }
 
     /// Records the result of an attempt to connect to the master.
-    package func recordDial(failure: String?) { lastDialFailure.withLock { $0 = failure.map { ($0, EventLoop.nowMs()) } } }
+    package func recordDial(failure: String?) {
+        lastDialFailure.withLock { $0 = failure.map { ($0, EventLoop.nowMs()) } }
+    }
 
     /// The reason why a session has lately failed to connect to the master, unless one has succeeded since.
     package var dialFailure: String? {
-        lastDialFailure.withLock { $0.flatMap { EventLoop.nowMs() - $0.atMs < Self.dialFailureMsMax ? $0.reason : nil } }
+        lastDialFailure.withLock {
+            $0.flatMap { EventLoop.nowMs() - $0.atMs < Self.dialFailureMsMax ? $0.reason : nil }
+        }
     }
 
     package var lacksDescriptors: Bool { shortages.withLock { $0.isRecent(.descriptors, EventLoop.nowMs()) } }
 
     /// Describes the recent shortages in complete sentences. Nil if there were none.
     package var shortageMessage: String? {
-        let met = shortages.withLock { shortages in ResourceShortages.Kind.allCases.filter { shortages.isRecent($0, EventLoop.nowMs()) } }
+        let met = shortages.withLock { shortages in
+            ResourceShortages.Kind.allCases.filter { shortages.isRecent($0, EventLoop.nowMs()) }
+        }
         return met.isEmpty ? nil : met.map(\.healthMessage).joined(separator: " ")
     }
 }

@@ -21,7 +21,12 @@ final class ActivityProbe {
     /// Calls `done` once, even if the database hangs.
     ///
     /// - Parameter isForOperator: whether replication's statements are wanted too, and plans are not.
-    func complete(_ sessions: [ActiveSession], seenAtMs: Int, isForOperator: Bool, done: @escaping (ActivitySample) -> Void) {
+    func complete(
+        _ sessions: [ActiveSession],
+        seenAtMs: Int,
+        isForOperator: Bool,
+        done: @escaping (ActivitySample) -> Void
+    ) {
         var isDone: Bool = false
         func finish(_ answer: [[String?]]) {
             guard !isDone else { return }
@@ -31,7 +36,8 @@ final class ActivityProbe {
             done(sample)
         }
         let mayWait: Bool = sessions.contains {
-            $0.activity.cause == .running && $0.activity.elapsedMs >= ActivitySample.waitMsMin || $0.activity.isInAttempts
+            $0.activity.cause == .running && $0.activity.elapsedMs >= ActivitySample.waitMsMin
+                || $0.activity.isInAttempts
         }
         guard mayWait || isForOperator, unansweredCount < 3, environment.node.isDatabaseUp else { return finish([]) }
         let timer: TimerID = environment.loop.after(milliseconds: Self.timeoutMs) { finish([]) }
@@ -55,7 +61,9 @@ final class ActivityProbe {
         plans = plans.filter { nowMs - $0.value.atMs < Self.planKeptMs }
         sample.plans = plans.mapValues(\.rows).filter { !$0.value.isEmpty }
         guard slowMs > 0,
-            let (row, queryID) = sample.explainable.first(where: { $0.row.elapsedMs >= slowMs && plans[$0.row.statement ?? ""] == nil }),
+            let (row, queryID) = sample.explainable.first(where: {
+                $0.row.elapsedMs >= slowMs && plans[$0.row.statement ?? ""] == nil
+            }),
             let connection = row.connection, let text = row.statement, UInt64(queryID) != nil
         else { return }
         plans[text] = ([], nowMs)

@@ -16,28 +16,35 @@ package struct ActivitySample: Sendable {
 
         init?(_ row: [String?]) {
             guard row.count == 12, let id = row[0].flatMap({ UInt($0) }) else { return nil }
-            (self.id, queryID, user, state, elapsedMs) = (id, row[1] ?? "", row[2] ?? "", row[3] ?? "", Int(row[4] ?? "") ?? 0)
-            (isRunning, waitsForRow, blocker, isBlockerGuessed) = (row[5] == "1", row[6] == "1", row[7].flatMap { UInt($0) }, row[8] == "1")
-            (database, progressPercent, replicatedSQL) = (row[11] ?? "", Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10])
+            (self.id, queryID, user, state, elapsedMs) = (
+                id, row[1] ?? "", row[2] ?? "", row[3] ?? "", Int(row[4] ?? "") ?? 0
+            )
+            (isRunning, waitsForRow, blocker, isBlockerGuessed) = (
+                row[5] == "1", row[6] == "1", row[7].flatMap { UInt($0) }, row[8] == "1"
+            )
+            (database, progressPercent, replicatedSQL) = (
+                row[11] ?? "", Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10]
+            )
         }
     }
 
     /// A statement that is younger counts as running, because it may end before the database answers.
     static let waitMsMin: Int = 10
 
-    /// A transaction that has only read has the ID 0, so its locks cannot be told from those of another such transaction. An `ALTER` in place
-    /// reports its progress only in a counter of the whole server.
+    /// A transaction that has only read has the ID 0, so its locks cannot be told from those of another such
+    /// transaction. An `ALTER` in place reports its progress only in a counter of the whole server.
     static let threadsSQL: String = """
-        SELECT p.ID, p.QUERY_ID, p.USER, p.STATE, FLOOR(p.TIME_MS), p.COMMAND <> 'Sleep', MAX(t.trx_state = 'LOCK WAIT'), \
-        COALESCE(MIN(IF(b.trx_state = 'LOCK WAIT', NULL, b.trx_mysql_thread_id)), MIN(b.trx_mysql_thread_id)), \
-        MIN(t.trx_id * SIGN(b.trx_id) = 0) AND COUNT(DISTINCT b.trx_mysql_thread_id) > 1, \
-        FLOOR(IF(p.PROGRESS > 0, p.PROGRESS, IF(p.STATE = 'altering table', (SELECT VARIABLE_VALUE / 100 FROM information_schema.GLOBAL_STATUS \
-        WHERE VARIABLE_NAME = 'INNODB_ONLINEDDL_PCT_PROGRESS'), 0))), \
-        IF(p.USER = 'system user' AND p.TIME_MS > 0 AND p.INFO RLIKE '^(?s)(\\\\s|/\\\\*.*?\\\\*/)*(ALTER|CREATE|OPTIMIZE)\\\\s', LEFT(p.INFO, 4000), NULL), p.DB \
-        FROM information_schema.PROCESSLIST p LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID \
-        LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id AND t.trx_state = 'LOCK WAIT' \
-        LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_lock_structs > 0 AND b.trx_mysql_thread_id <> p.ID \
-        WHERE p.ID <> CONNECTION_ID() AND (p.COMMAND <> 'Sleep' OR t.trx_state IS NOT NULL) GROUP BY p.ID LIMIT 5000
+        SELECT p.ID, p.QUERY_ID, p.USER, p.STATE, FLOOR(p.TIME_MS), p.COMMAND <> 'Sleep', MAX(t.trx_state = 'LOCK \
+        WAIT'), COALESCE(MIN(IF(b.trx_state = 'LOCK WAIT', NULL, b.trx_mysql_thread_id)), MIN(b.trx_mysql_thread_id)), \
+        MIN(t.trx_id * SIGN(b.trx_id) = 0) AND COUNT(DISTINCT b.trx_mysql_thread_id) > 1, FLOOR(IF(p.PROGRESS > 0, \
+        p.PROGRESS, IF(p.STATE = 'altering table', (SELECT VARIABLE_VALUE / 100 FROM information_schema.GLOBAL_STATUS \
+        WHERE VARIABLE_NAME = 'INNODB_ONLINEDDL_PCT_PROGRESS'), 0))), IF(p.USER = 'system user' AND p.TIME_MS > 0 AND \
+        p.INFO RLIKE '^(?s)(\\\\s|/\\\\*.*?\\\\*/)*(ALTER|CREATE|OPTIMIZE)\\\\s', LEFT(p.INFO, 4000), NULL), p.DB FROM \
+        information_schema.PROCESSLIST p LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID \
+        LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id AND t.trx_state = 'LOCK \
+        WAIT' LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_lock_structs > 0 AND \
+        b.trx_mysql_thread_id <> p.ID WHERE p.ID <> CONNECTION_ID() AND (p.COMMAND <> 'Sleep' OR t.trx_state IS NOT \
+        NULL) GROUP BY p.ID LIMIT 5000
         """
 
     /// One row for each session, and then those of blockers and of replication.
@@ -58,11 +65,19 @@ package struct ActivitySample: Sendable {
         rows = []
         for session in sessions {
             var row: SessionActivity = session.activity
-            (row.statement, row.isDDL) = ((session.running ?? session.held.last)?.digestText(), session.running?.group == .definition)
-            if row.cause == .running, let thread = threadsByID[row.connection], thread.isRunning, thread.elapsedMs >= delayMs {
+            (row.statement, row.isDDL) = (
+                (session.running ?? session.held.last)?.digestText(), session.running?.group == .definition
+            )
+            if row.cause == .running, let thread = threadsByID[row.connection], thread.isRunning,
+                thread.elapsedMs >= delayMs
+            {
                 row.cause = Self.cause(of: thread, isQuorumAwaited: isQuorumAwaited)
-                (row.blocker, row.isBlockerGuessed, row.progressPercent) = (thread.blocker, thread.isBlockerGuessed, thread.progressPercent)
-                if row.cause == .running, session.running?.isExplainable == true { explainable.append((row, thread.queryID)) }
+                (row.blocker, row.isBlockerGuessed, row.progressPercent) = (
+                    thread.blocker, thread.isBlockerGuessed, thread.progressPercent
+                )
+                if row.cause == .running, session.running?.isExplainable == true {
+                    explainable.append((row, thread.queryID))
+                }
             }
             rows.append(row)
         }
@@ -75,7 +90,11 @@ package struct ActivitySample: Sendable {
 
     private static func cause(of thread: Thread, isQuorumAwaited: Bool) -> WaitCause {
         if thread.waitsForRow { return .rowLock }
-        if thread.state.hasPrefix("Waiting for"), thread.state.hasSuffix(" lock") || thread.state.hasSuffix("table flush") { return .metadataLock }
+        if thread.state.hasPrefix("Waiting for"),
+            thread.state.hasSuffix(" lock") || thread.state.hasSuffix("table flush")
+        {
+            return .metadataLock
+        }
         return isQuorumAwaited && ConnectionLease.commitWaitStates.contains(thread.state) ? .quorum : .running
     }
 
@@ -89,14 +108,22 @@ package struct ActivitySample: Sendable {
         row.cause = thread.isRunning ? cause(of: thread, isQuorumAwaited: false) : nil
         // The session's mode of quoting is not known, so the text ends before any value.
         row.statement = thread.replicatedSQL.map {
-            $0.replacing(/(?s)\/\*.*?\*\//, with: " ").prefix { !"'\"(#".contains($0) }.split(whereSeparator: \.isWhitespace).prefix(3).joined(
-                separator: " ") + " ..."
+            $0.replacing(/(?s)\/\*.*?\*\//, with: " ").prefix { !"'\"(#".contains($0) }.split(
+                whereSeparator: \.isWhitespace
+            ).prefix(3).joined(
+                separator: " "
+            ) + " ..."
         }
         return row
     }
 
-    /// Without a plugin, the server does not say who holds a metadata lock, so the tables in the sessions' statements are compared.
-    private mutating func findMetadataBlockers(_ sessions: [ActiveSession], _ replicating: [Thread], _ threads: [Thread]) {
+    /// Without a plugin, the server does not say who holds a metadata lock, so the tables in the sessions' statements
+    /// are compared.
+    private mutating func findMetadataBlockers(
+        _ sessions: [ActiveSession],
+        _ replicating: [Thread],
+        _ threads: [Thread]
+    ) {
         let waiters: [Int] = rows.indices.filter { rows[$0].cause == .metadataLock }
         guard !waiters.isEmpty else { return }
         func age(_ index: Int) -> Int { rows[index].transactionMs ?? rows[index].elapsedMs }
@@ -104,10 +131,14 @@ package struct ActivitySample: Sendable {
         let digests: [[String]] =
             sessions.map { ($0.held + ($0.running.map { [$0] } ?? [])).map { $0.digestText() } }
             + rows.dropFirst(sessions.count).map { [$0.statement ?? ""] }
-        let names: [TableNames] = zip(digests, sessions.map(\.database) + replicating.map(\.database)).map { TableNames(digests: $0, database: $1) }
+        let names: [TableNames] = zip(digests, sessions.map(\.database) + replicating.map(\.database)).map {
+            TableNames(digests: $0, database: $1)
+        }
         // A temporary table hides another of its name, and a rollback to a savepoint may release a lock.
         func isCertain(_ index: Int) -> Bool {
-            index >= sessions.count || !sessions[index].mayHaveTemporaryTables && !digests[index].contains { $0.lowercased().hasPrefix("rollback") }
+            index >= sessions.count
+                || !sessions[index].mayHaveTemporaryTables
+                    && !digests[index].contains { $0.lowercased().hasPrefix("rollback") }
         }
         let holders: [Int] = oldestFirst.filter { rows[$0].cause != .metadataLock }
         let claimants: [Int] = oldestFirst.filter { !names[$0].claimed.isEmpty }
@@ -116,7 +147,9 @@ package struct ActivitySample: Sendable {
         for waiter in waiters {
             let isClaiming: Bool = !names[waiter].claimed.isEmpty
             let pairs: [(index: Int, claimed: Set<String>, user: TableNames)] =
-                isClaiming ? holders.map { ($0, names[waiter].claimed, names[$0]) } : claimants.map { ($0, names[$0].claimed, names[waiter]) }
+                isClaiming
+                ? holders.map { ($0, names[waiter].claimed, names[$0]) }
+                : claimants.map { ($0, names[$0].claimed, names[waiter]) }
             let named: Int? = pairs.first { isCertain($0.index) && !$0.claimed.isDisjoint(with: $0.user.used) }?.index
             // A view, a trigger or a foreign key leads to tables that a statement does not name.
             let guess: Int? =

@@ -34,11 +34,13 @@ final class MeasuredReplies: ReplySink {
     private var heldError: ReplyError?
     /// The master never replays a forwarded session, so it needs no checksum of its rows.
     var checksRows: Bool = true
-    /// Whether the current summary covers only whether a text row's value is NULL, because any other value is a reading of the clock.
+    /// Whether the current summary covers only whether a text row's value is NULL, because any other value is a reading
+    /// of the clock.
     var checksOnlyForNull: Bool = false
     /// Whether the current statement is a replay, whose reply the client has already.
     var isMuted = false
-    /// Whether another statement of the request follows the current one, so that a success does not end the client's reply.
+    /// Whether another statement of the request follows the current one, so that a success does not end the client's
+    /// reply.
     var hasMoreStatements: Bool = false
     /// Whether the last reply was an error or had warnings.
     private(set) var hadConditions: Bool = false
@@ -61,7 +63,11 @@ final class MeasuredReplies: ReplySink {
         willExecute(execution.statement, at: execution.location)
         guard execution.statement.classification.sessionFacts.contains(.listsVariables) else { return }
         let isBinary = !execution.statement.form.isText
-        endpointFilter = EndpointFilter(scope.endpoints, database: scope.environment.database?.target?.endpoint, isBinary: isBinary)
+        endpointFilter = EndpointFilter(
+            scope.endpoints,
+            database: scope.environment.database?.target?.endpoint,
+            isBinary: isBinary
+        )
     }
 
     func willExecute(_ statement: Statement, at location: Execution.Location) {
@@ -75,7 +81,8 @@ final class MeasuredReplies: ReplySink {
 
     func markAsDirect() { currentRun.isDirect = true }
 
-    /// Records the current statement's statistics. A forwarded statement is counted only on the node that its client is connected to.
+    /// Records the current statement's statistics. A forwarded statement is counted only on the node that its client is
+    /// connected to.
     ///
     /// - Parameter isAnswered: false if the client disconnected first.
     func statementEnded(_ scope: SessionScope, isAnswered: Bool) {
@@ -86,7 +93,9 @@ final class MeasuredReplies: ReplySink {
         if isAnswered, !batchedReads.isEmpty { self.currentStatement = batchedReads.removeFirst() }
         ended.durationUs = statement.elapsedMicroseconds
         ended.hasFailed = ended.hasFailed || !isAnswered
-        if !ended.isForwarded, !scope.environment.conditions.isGateway { scope.environment.meter.addRecent(statement, ended) }
+        if !ended.isForwarded, !scope.environment.conditions.isGateway {
+            scope.environment.meter.addRecent(statement, ended)
+        }
         if scope.mayHoldLocks { heldStatements.add(statement) } else { heldStatements.clear() }
         // A slave measures its own clients. A gateway has no audit log or slow log, and is not trusted with them.
         guard !scope.state.isForwarded || scope.gateway != nil else { return }
@@ -96,16 +105,20 @@ final class MeasuredReplies: ReplySink {
         if isSlow { Self.logSlowStatement(statement.digestText(), ended, scope) }
         guard !ended.hasFailed, let setting = statement.setGlobalDigestText else { return }
         scope.environment.log.logAndAudit(
-            "a setting of the database was changed", ["what": setting, "by": scope.identity.auditName])
+            "a setting of the database was changed",
+            ["what": setting, "by": scope.identity.auditName]
+        )
     }
 
     private static func logSlowStatement(_ text: String, _ run: StatementMeasurement, _ scope: SessionScope) {
         let identity = scope.identity
         let details: [(String, String)] = [
-            ("ms", run.durationUs.dividedBy1000Text), ("digest", DigestTable.digest(of: text)), ("statement", text), ("rows", "\(run.rowCount)"),
-            ("result", run.hasFailed ? "failed" : "ok"), ("ran", run.isForwarded ? "on the master" : "here"),
+            ("ms", run.durationUs.dividedBy1000Text), ("digest", DigestTable.digest(of: text)), ("statement", text),
+            ("rows", "\(run.rowCount)"), ("result", run.hasFailed ? "failed" : "ok"),
+            ("ran", run.isForwarded ? "on the master" : "here"),
             ("session", "\((scope.clientSessionID ?? scope.id).rawValue)"), ("user", identity.account?.user ?? "-"),
-            ("from", identity.remoteAddress ?? "local"), ("database", scope.localState.database.map { String(decoding: $0, as: UTF8.self) } ?? "-"),
+            ("from", identity.remoteAddress ?? "local"),
+            ("database", scope.localState.database.map { String(decoding: $0, as: UTF8.self) } ?? "-"),
         ]
         AuditLog.slowQueryLog.addEvent("slow statement", details)
     }
@@ -153,14 +166,17 @@ final class MeasuredReplies: ReplySink {
                 capture?.row.append($0.map { String(decoding: $0, as: UTF8.self) })
             }
         }
-        guard checksOnlyForNull ? summarize(6, row.payload.first == Self.nullMarker ? 0 : 1) : summarize(row.payload) else { return }
+        guard checksOnlyForNull ? summarize(6, row.payload.first == Self.nullMarker ? 0 : 1) : summarize(row.payload)
+        else { return }
         currentRun.rowCount &+= 1
         guard let filtered = endpointFilter?.rewrittenRow(row.payload) else { return clientSink.row(row) }
         filtered.withUnsafeBytes { clientSink.row(ResultRow(payload: $0)) }
     }
 
     func rows(_ rows: RowPackets) {
-        guard capture == nil, endpointFilter == nil, !isMuted, !checksOnlyForNull else { return rows.forEach { row(ResultRow(payload: $0)) } }
+        guard capture == nil, endpointFilter == nil, !isMuted, !checksOnlyForNull else {
+            return rows.forEach { row(ResultRow(payload: $0)) }
+        }
         if isSummarizing, checksRows {
             var checksum: UInt64 = summary.checksum
             rows.forEach { checksum = Digests.xxh3($0, seed: checksum) }
@@ -195,7 +211,9 @@ final class MeasuredReplies: ReplySink {
     }
 
     func failed(_ error: ReplyError) {
-        if error.code == .node(.connectionLost), isSummarizing && !summary.hasReachedClient || holdsRollbacks && error.isRolledBack {
+        if error.code == .node(.connectionLost),
+            isSummarizing && !summary.hasReachedClient || holdsRollbacks && error.isRolledBack
+        {
             heldError = error
             return
         }

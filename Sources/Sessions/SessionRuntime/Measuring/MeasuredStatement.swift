@@ -21,10 +21,12 @@ struct MeasuredStatement: Sendable {
         let group: StatementGroup = group
         changesSchema = group == .definition && !what.sessionFacts.contains(.temporaryTable)
         isExplainable =
-            (group == .read || group == .write) && what.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction, .callsSleepOrBenchmark])
+            (group == .read || group == .write)
+            && what.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction, .callsSleepOrBenchmark])
     }
 
-    /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
+    /// Discards the classification after a syntax error, because an unbalanced quote makes values look like
+    /// identifiers.
     mutating func discardClassification() {
         classification = nil
         shapeHash = 0
@@ -41,11 +43,12 @@ struct MeasuredStatement: Sendable {
 
     /// The digest text. It is a placeholder if the gate could not distinguish the statement's values from the rest.
     func digestText(readBytesMax: Int = DigestText.readBytesMax) -> String {
-        classification.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
+        classification.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) }
+            ?? "(not understood)"
     }
 
-    /// The digest text if the statement is a SET GLOBAL, which succeeds only with the privilege for it. Statements with executable
-    /// comments are excluded, because the server may skip their content.
+    /// The digest text if the statement is a SET GLOBAL, which succeeds only with the privilege for it. Statements with
+    /// executable comments are excluded, because the server may skip their content.
     var setGlobalDigestText: String? {
         guard classification?.classes.contains(.serverAdministration) ?? false else { return nil }
         guard !["/*!", "/*M!"].contains(where: { sql.contains(Array($0.utf8)) }) else { return nil }

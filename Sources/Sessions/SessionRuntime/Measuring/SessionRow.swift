@@ -6,7 +6,9 @@ package struct SessionRow: Sendable {
     /// The order of the cases is the sort order of the list.
     enum State: Comparable { case running, inTransaction, replica, loggingIn, idle }
 
-    package static let columnNames = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
+    package static let columnNames = [
+        "session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement",
+    ]
     static let rowCountMax = 1000
     private static let cellBytesMax = 256
 
@@ -22,7 +24,8 @@ package struct SessionRow: Sendable {
     let waitingFor: String?
     let statement: MeasuredStatement?
 
-    /// Lists the database's busy connections: the ID, the state, and the ID of a connection that blocks it with a row lock.
+    /// Lists the database's busy connections: the ID, the state, and the ID of a connection that blocks it with a row
+    /// lock.
     static let busyConnectionsSQL = """
         SELECT p.ID, p.STATE, MIN(b.trx_mysql_thread_id) FROM information_schema.PROCESSLIST p \
         LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID AND t.trx_state = 'LOCK WAIT' \
@@ -34,8 +37,14 @@ package struct SessionRow: Sendable {
     private static let databaseTimeoutMs = 500
 
     /// Calls `done` with the rows of `.sessions`, even if the database hangs.
-    static func listRows(_ sessions: [SessionRow], _ environment: SessionEnvironment, done: @escaping ([[String?]]) -> Void) {
-        guard sessions.contains(where: { $0.statement != nil && $0.databaseConnectionID != nil }) else { return done(makeRows(sessions, [])) }
+    static func listRows(
+        _ sessions: [SessionRow],
+        _ environment: SessionEnvironment,
+        done: @escaping ([[String?]]) -> Void
+    ) {
+        guard sessions.contains(where: { $0.statement != nil && $0.databaseConnectionID != nil }) else {
+            return done(makeRows(sessions, []))
+        }
         var pending: [SessionRow]? = sessions
         func finish(_ answer: [[String?]]) { if let all = pending.take() { done(makeRows(all, answer)) } }
         environment.loop.after(milliseconds: databaseTimeoutMs) { finish([]) }
@@ -45,20 +54,29 @@ package struct SessionRow: Sendable {
     /// Builds the rows of `.sessions`, sorted by state and then by the longest time in that state.
     /// - Parameter answer: the result of `busyConnectionsSQL`, or empty if the database did not answer.
     static func makeRows(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
-        let holders = Dictionary(sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }) { first, _ in
+        let holders = Dictionary(
+            sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }
+        ) { first, _ in
             first
         }
         var waits: [UInt?: String] = [:]
         for row in answer where row.count == 3 {
             guard let connection = row[0].flatMap({ UInt($0) }) else { continue }
-            let lock = row[2].map { "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)") }
-            waits[connection] = lock ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
+            let lock = row[2].map {
+                "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)")
+            }
+            waits[connection] =
+                lock
+                ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
         }
-        let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax).map {
-            $0.makeCells(waits[$0.databaseConnectionID])
-        }
+        let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax)
+            .map {
+                $0.makeCells(waits[$0.databaseConnectionID])
+            }
         guard sessions.count > rowCountMax else { return told }
-        return told + [Array(repeating: nil, count: columnNames.count - 1) + ["(and \(sessions.count - rowCountMax) more)"]]
+        return told + [
+            Array(repeating: nil, count: columnNames.count - 1) + ["(and \(sessions.count - rowCountMax) more)"]
+        ]
     }
 
     private func makeCells(_ inDatabase: String?) -> [String?] {

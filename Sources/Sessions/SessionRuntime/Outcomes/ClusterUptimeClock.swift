@@ -1,7 +1,9 @@
-/// Counts the milliseconds during which the cluster had a serving master. It measures the age of records that outlive the process.
+/// Counts the milliseconds during which the cluster had a serving master. It measures the age of records that outlive
+/// the process.
 ///
-/// It continues from the last stored time, at the rate of the local monotonic clock. Ages are therefore unaffected by wall clock changes,
-/// and by clock skew after a failover. It stops while no master serves, so records are then kept longer.
+/// It continues from the last stored time, at the rate of the local monotonic clock. Ages are therefore unaffected by
+/// wall clock changes, and by clock skew after a failover. It stops while no master serves, so records are then kept
+/// longer.
 struct ClusterUptimeClock: Equatable {
     private let startUptimeMs: UInt64
     let startMonotonicMs: Int

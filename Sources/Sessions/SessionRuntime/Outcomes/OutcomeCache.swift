@@ -1,6 +1,7 @@
 import ClusterModel
 
-/// Caches the GTIDs of the most recent transactions with IDs, and tracks which are not yet stored in the outcomes table.
+/// Caches the GTIDs of the most recent transactions with IDs, and tracks which are not yet stored in the outcomes
+/// table.
 struct OutcomeCache {
     struct Entry: Equatable {
         let id: TransactionID
@@ -32,7 +33,8 @@ struct OutcomeCache {
         firstUnstoredNumber = max(firstUnstoredNumber, addedCount - entriesMax)
     }
 
-    /// Returns up to `most` of the oldest unstored entries, and the value to pass to `markStored(upTo:)` once they are stored.
+    /// Returns up to `most` of the oldest unstored entries, and the value to pass to `markStored(upTo:)` once they are
+    /// stored.
     func unstoredEntries(atMost most: Int) -> (entries: [Entry], end: Int) {
         let end = min(addedCount, firstUnstoredNumber + most)
         let entries = (firstUnstoredNumber..<end).compactMap { number in

@@ -31,7 +31,8 @@ struct OutcomeLookup {
         }
     }
 
-    /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did not commit.
+    /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did
+    /// not commit.
     func findOnMaster(_ id: TransactionID, _ done: @escaping Completion) {
         outcomes.fence(id)
         if outcomes.isUndecided(id) { return done(.success(.open)) }
@@ -44,15 +45,19 @@ struct OutcomeLookup {
         }
     }
 
-    /// A gateway cannot wait until it has applied a commit. If the GTID is unknown, a quorum must therefore have the whole binlog, and the end
-    /// of that stands for the GTID of an automatic ID.
+    /// A gateway cannot wait until it has applied a commit. If the GTID is unknown, a quorum must therefore have the
+    /// whole binlog, and the end of that stands for the GTID of an automatic ID.
     func findForGateway(_ id: TransactionID, _ done: @escaping Completion) {
         findOnMaster(id) { result in
             guard case .success(.committed(nil)) = result else { return done(result) }
             environment.administratorConnection.query("SELECT @@GLOBAL.gtid_binlog_pos") { found in
-                guard let end = (try? found.get())?.firstField.flatMap({ Position(list: $0) }) else { return done(.success(.open)) }
+                guard let end = (try? found.get())?.firstField.flatMap({ Position(list: $0) }) else {
+                    return done(.success(.open))
+                }
                 let committed: TransactionOutcome = .committed(id.isAutomatic ? end.gtid : nil)
-                guard environment.commitsWaitForQuorum else { return done(.success(environment.role == .master ? committed : .open)) }
+                guard environment.commitsWaitForQuorum else {
+                    return done(.success(environment.role == .master ? committed : .open))
+                }
                 _ = environment.appliedPosition.wait(for: end, milliseconds: Self.quorumWaitMs, on: environment.loop) {
                     done(.success($0 && environment.commitsWaitForQuorum ? committed : .open))
                 }
@@ -64,12 +69,20 @@ struct OutcomeLookup {
         findLocally(id) { result in
             switch (result, environment.node.notReadyError) {
             case (.failure(let error), let notReady): done(.failure(notReady ?? error))
-            // The master is not ready yet. Transactions that its database had at startup count as committed only once a quorum has them.
+            // The master is not ready yet. Transactions that its database had at startup count as committed only once a
+            // quorum has them.
             case (.success(let found), let notReady?): done(found == nil ? .failure(notReady) : .success(.open))
             case (.success(let found?), nil): done(.success(found))
             // The clock of the node that asks may have stopped while its machine was suspended.
             case (.success(nil), nil) where id.mayHaveExpired(unixTimeMs: WallClock.unixTimeMs()):
-                done(.failure(ReplyError(.notReady, "the id is so old that it may have been deleted: its outcome is not known")))
+                done(
+                    .failure(
+                        ReplyError(
+                            .notReady,
+                            "the id is so old that it may have been deleted: its outcome is not known"
+                        )
+                    )
+                )
             case (.success(nil), nil): confirmNotCommitted(done)
             }
         }
@@ -81,8 +94,16 @@ struct OutcomeLookup {
         environment.callDelegate {
             $0.confirmedPosition($1)
         } done: { (confirmed: Result<Position, ReplyError>) in
-            let message = "it is not committed here, and too few nodes confirmed that this is still the master: its outcome is not known now"
-            done(confirmed.map { _ in .notCommitted }.mapError { $0.code == .node(.noQuorum) ? ReplyError(.noQuorum, message) : $0 })
+            let message =
+                """
+                it is not committed here, and too few nodes confirmed that this is still the master: its outcome is \
+                not known now
+                """
+            done(
+                confirmed.map { _ in .notCommitted }.mapError {
+                    $0.code == .node(.noQuorum) ? ReplyError(.noQuorum, message) : $0
+                }
+            )
         }
     }
 }

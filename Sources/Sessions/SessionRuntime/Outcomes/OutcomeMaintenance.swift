@@ -18,7 +18,9 @@ import NodeLogging
     private static let expiryIntervalMs = 60_000
     private static let dayMs: UInt64 = 86_400_000
     /// These settings keep the maintenance from blocking clients' transactions for long.
-    private static let connectionSetupSQL = ["SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET SESSION innodb_lock_wait_timeout=1"]
+    private static let connectionSetupSQL = [
+        "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET SESSION innodb_lock_wait_timeout=1",
+    ]
 
     private let context: NodeContext
     private let outcomes: OutcomeRegistry
@@ -38,17 +40,25 @@ import NodeLogging
         connection = ControlConnection(context.loop)
     }
 
-    /// Starts the `ClusterUptimeClock` from the latest time in the table. `done` receives an error message, or nil on success.
+    /// Starts the `ClusterUptimeClock` from the latest time in the table. `done` receives an error message, or nil on
+    /// success.
     package func loadClusterUptime(_ done: @escaping @LoopActor (String?) -> Void) {
         context.database.control.query(OutcomeTable.latestTimeSQL) { [outcomes] result in
             switch result {
             case .success(let found):
                 outcomes.uptimeClock = ClusterUptimeClock(
-                    after: found["latest"].flatMap { UInt64($0) }, wallMs: WallClock.unixTimeMs(), nowMs: EventLoop.nowMs())
+                    after: found["latest"].flatMap { UInt64($0) },
+                    wallMs: WallClock.unixTimeMs(),
+                    nowMs: EventLoop.nowMs()
+                )
                 done(nil)
             // The account of an external database may lack the privileges to create the table. `health` reports that.
             case .failure(let error) where error.isMissingTable:
-                outcomes.uptimeClock = ClusterUptimeClock(after: nil, wallMs: WallClock.unixTimeMs(), nowMs: EventLoop.nowMs())
+                outcomes.uptimeClock = ClusterUptimeClock(
+                    after: nil,
+                    wallMs: WallClock.unixTimeMs(),
+                    nowMs: EventLoop.nowMs()
+                )
                 done(nil)
             case .failure(let error): done("cannot read the latest time from ddbnode.outcomes: \(error)")
             }
@@ -113,7 +123,8 @@ import NodeLogging
         }
     }
 
-    /// Each task gets one statement, so that none starves another. The next round follows at once while any has more to do.
+    /// Each task gets one statement, so that none starves another. The next round follows at once while any has more to
+    /// do.
     private func runRound() {
         isQueryRunning = true
         storeGTIDs { [self] hasMoreGTIDs in
@@ -141,12 +152,21 @@ import NodeLogging
     }
 
     private func deleteExpiredRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
-        guard let time = outcomes.uptimeClock, EventLoop.nowMs() >= nextExpiryAtMs, !writesWouldBlock() else { return done(false) }
+        guard let time = outcomes.uptimeClock, EventLoop.nowMs() >= nextExpiryAtMs, !writesWouldBlock() else {
+            return done(false)
+        }
         let keepMs = UInt64(context.settings.outcomes.retentionMs)
         let now = time.uptimeMs(nowMs: EventLoop.nowMs())
         let horizon = time.expiryCutoffMs(keepMs: keepMs, nowMs: EventLoop.nowMs())
         // A former master's last rows may be ahead of the clock by up to the retention time.
-        query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, nowMs: now, rowsMax: Self.deletedRowsMax)) {
+        query(
+            OutcomeTable.deleteExpiredSQL(
+                before: horizon,
+                after: now &+ keepMs &+ Self.dayMs,
+                nowMs: now,
+                rowsMax: Self.deletedRowsMax
+            )
+        ) {
             [self] result in
             let isFull: Bool = (try? result.get())?.rows.count == Self.deletedRowsMax
             if !isFull { nextExpiryAtMs = EventLoop.nowMs() + min(Self.expiryIntervalMs, Int(keepMs) / 4) }
@@ -155,12 +175,17 @@ import NodeLogging
     }
 
     private func deleteAutomaticRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
-        guard let time = outcomes.uptimeClock, case let nowMs = EventLoop.nowMs(), nowMs >= nextAutomaticExpiryAtMs, !writesWouldBlock() else {
+        guard let time = outcomes.uptimeClock, case let nowMs = EventLoop.nowMs(), nowMs >= nextAutomaticExpiryAtMs,
+            !writesWouldBlock()
+        else {
             return done(false)
         }
         let sql: String = OutcomeTable.deleteAutomaticSQL(
-            unixTimeMs: WallClock.unixTimeMs(), uptimeMs: time.uptimeMs(nowMs: nowMs),
-            isFormerTermOver: nowMs - time.startMonotonicMs > TransactionID.automaticLifetimeMs, rowsMax: Self.deletedRowsMax)
+            unixTimeMs: WallClock.unixTimeMs(),
+            uptimeMs: time.uptimeMs(nowMs: nowMs),
+            isFormerTermOver: nowMs - time.startMonotonicMs > TransactionID.automaticLifetimeMs,
+            rowsMax: Self.deletedRowsMax
+        )
         query(sql) { [self] result in
             let isFull: Bool = (try? result.get())?.rows.count == Self.deletedRowsMax
             if !isFull { nextAutomaticExpiryAtMs = EventLoop.nowMs() + Self.automaticExpiryIntervalMs }

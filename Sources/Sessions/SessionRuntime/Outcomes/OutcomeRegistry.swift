@@ -5,13 +5,15 @@ import SessionMachine
 import StatementGate
 import Synchronization
 
-/// Tracks the transactions with IDs across all loops: those that are open on this node, and the outcomes of recent ones.
+/// Tracks the transactions with IDs across all loops: those that are open on this node, and the outcomes of recent
+/// ones.
 package final class OutcomeRegistry: Sendable {
     private static let cachedOutcomesMax = 10_000
 
     private struct State {
         var openTransactions: [TransactionID: IdentifiedTransaction] = [:]
-        /// The transactions whose connection broke while they were open, by its ID. Each may commit as long as the server has that thread.
+        /// The transactions whose connection broke while they were open, by its ID. Each may commit as long as the
+        /// server has that thread.
         var lostTransactions: [UInt: TransactionID] = [:]
         var recentOutcomes = OutcomeCache(entriesMax: OutcomeRegistry.cachedOutcomesMax)
         var uptimeClock: ClusterUptimeClock?
@@ -43,8 +45,8 @@ package final class OutcomeRegistry: Sendable {
 
     /// Assigns the ID to the transaction on `connection`. Returns false if another undecided transaction has it.
     ///
-    /// - Parameter obeysFence: whether the ID arrives with the request that commits. Its slave may have given that request up and told the
-    ///   client of a rollback, so it is refused if its outcome may have been asked for.
+    /// - Parameter obeysFence: whether the ID arrives with the request that commits. Its slave may have given that
+    ///   request up and told the client of a rollback, so it is refused if its outcome may have been asked for.
     func assignID(_ id: TransactionID, on connection: MariaDBConnection, obeysFence: Bool = false) -> Bool {
         guard id.isAutomatic || !isAwaitingQuorum(id) else { return false }
         let new = IdentifiedTransaction(id, connectionID: connection.connectionID)
@@ -63,11 +65,13 @@ package final class OutcomeRegistry: Sendable {
     /// Call before a lookup of the ID. See `assignID`.
     func fence(_ id: TransactionID) { if id.isAutomatic { state.withLock { $0.fence.add(id) } } }
 
-    /// Ends the connection's transaction if the statement ended it. If the server rolled it back after an error, that shows only with the next
-    /// statement, and the transaction counts as open until then.
+    /// Ends the connection's transaction if the statement ended it. If the server rolled it back after an error, that
+    /// shows only with the next statement, and the transaction counts as open until then.
     func statementEnded(_ what: Classification, on connection: MariaDBConnection, succeeded: Bool, gtid: GTID?) {
         guard connection.transaction != nil else { return }
-        if !connection.inTransaction || succeeded && what.transactionVerb?.commits == true { transactionEnded(on: connection, gtid) }
+        if !connection.inTransaction || succeeded && what.transactionVerb?.commits == true {
+            transactionEnded(on: connection, gtid)
+        }
     }
 
     /// Records the end of the connection's transaction. A GTID means that it committed.
@@ -88,7 +92,9 @@ package final class OutcomeRegistry: Sendable {
     func lacksQuorum(_ gtid: GTID) -> Bool { appliedPosition.quorumLimit.map { $0 < Position(gtid) } ?? false }
 
     /// Whether the transaction is open or waiting for a quorum.
-    func isUndecided(_ id: TransactionID) -> Bool { state.withLock { $0.openTransactions[id]?.isOpen ?? false } || isAwaitingQuorum(id) }
+    func isUndecided(_ id: TransactionID) -> Bool {
+        state.withLock { $0.openTransactions[id]?.isOpen ?? false } || isAwaitingQuorum(id)
+    }
 
     // MARK: Lost transactions
 
@@ -108,7 +114,9 @@ package final class OutcomeRegistry: Sendable {
     }
 
     /// Call this when the server no longer has these threads.
-    func forgetLostConnections(_ ids: some Sequence<UInt>) { state.withLock { for id in ids { $0.lostTransactions[id] = nil } } }
+    func forgetLostConnections(_ ids: some Sequence<UInt>) {
+        state.withLock { for id in ids { $0.lostTransactions[id] = nil } }
+    }
 
     // MARK: Cached outcomes
 

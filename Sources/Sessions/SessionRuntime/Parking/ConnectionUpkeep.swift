@@ -25,7 +25,8 @@ final class ConnectionUpkeep {
     var lastActiveAtMs: Int { session?.lastActiveAtMs ?? 0 }
     private var isBetweenRequests: Bool { session?.isBetweenRequests == true }
 
-    /// A session of a slave's own port reads there and writes on the master, and both its connections must have the same global values.
+    /// A session of a slave's own port reads there and writes on the master, and both its connections must have the
+    /// same global values.
     func globalsChanged() {
         if !scope.state.isBoundToMaster, scope.environment.role == .slave || scope.state.isForwarded { renew() }
     }

@@ -17,7 +17,8 @@ final class SessionParking {
 
     private let scope: SessionScope
     private let connections: SessionConnection
-    /// Whether the connection has turned out to have state that cannot be copied. Only another statement can change that.
+    /// Whether the connection has turned out to have state that cannot be copied. Only another statement can change
+    /// that.
     private var isRefused: Bool = false
 
     init(_ scope: SessionScope, _ connections: SessionConnection) {
@@ -36,20 +37,25 @@ final class SessionParking {
         guard !isRefused, connections.isReplaceable, !scope.connectionHold.isActive, !hasSettingWithState,
             inPlace(&scope.state, { [role = scope.environment.role] in $0.canPark(role: role) })
         else { return nil }
-        guard scope.localState.sequenceValues.mayExist else { return scope.state.hasLocalConditions ? .lastValues : Cost.none }
+        guard scope.localState.sequenceValues.mayExist else {
+            return scope.state.hasLocalConditions ? .lastValues : Cost.none
+        }
         // A default or a trigger would silently get NULL.
-        return scope.environment.sharedState.schema.traits.isDisjoint(with: [.readsLastValue, .stale]) ? .lastValues : nil
+        return scope.environment.sharedState.schema.traits.isDisjoint(with: [.readsLastValue, .stale])
+            ? .lastValues : nil
     }
 
     /// Under these settings the connection keeps more than their values, such as profiles or the last inserted row.
     private var hasSettingWithState: Bool {
         guard let variables = connections.owned?.session.variables, !variables.isEmpty else { return false }
-        return variables["sql_auto_is_null"] == "ON" || ["profiling", "optimizer_trace", "system_versioning_asof"].contains { variables[$0] != nil }
+        return variables["sql_auto_is_null"] == "ON"
+            || ["profiling", "optimizer_trace", "system_versioning_asof"].contains { variables[$0] != nil }
     }
 
     func statementWillRun() { isRefused = false }
 
-    /// Requires that `cost` is not nil. Calls `done` unless the session ends first, whether or not the connection was released.
+    /// Requires that `cost` is not nil. Calls `done` unless the session ends first, whether or not the connection was
+    /// released.
     func park(done: @escaping () -> Void) {
         guard let connection = connections.owned else { return done() }
         let lease: ConnectionLease = connections.beginLease(on: connection)
@@ -59,7 +65,9 @@ final class SessionParking {
             done()
         }
         var counts: [String?]?
-        lease.query("VALUES (\(StateReader.countColumns), CAST(FOUND_ROWS() AS BINARY)) LIMIT 1") { counts = (try? $0.get())?.rows.first }
+        lease.query("VALUES (\(StateReader.countColumns), CAST(FOUND_ROWS() AS BINARY)) LIMIT 1") {
+            counts = (try? $0.get())?.rows.first
+        }
         connections.copyConditions(of: connection)
         lease.query("DO 0") { [self] _ in
             guard let row = counts, let foundRows = row[2].flatMap({ UInt64($0) }) else {

@@ -6,7 +6,8 @@ import SchemaCatalog
 import SessionMachine
 import StatementGate
 
-/// The checks of a statement whose session has lost a connection, or that a former master may have run. Each refuses unless it is safe.
+/// The checks of a statement whose session has lost a connection, or that a former master may have run. Each refuses
+/// unless it is safe.
 struct FailoverChecks {
     let scope: SessionScope
     let lease: ConnectionLease
@@ -19,7 +20,8 @@ struct FailoverChecks {
         guard !statement.hasPassedFailoverChecks, statement.statement.form.executesStatement else { return false }
         return statement.options.isRepetition || statement.options.pinnedValues != nil
             || statement.classification.sessionFacts.contains(.readsLastSequenceValue)
-            || scope.environment.role == .master && inPlace(&scope.localState) { $0.sequenceValues.mayHaveHiddenReaders }
+            || scope.environment.role == .master
+                && inPlace(&scope.localState) { $0.sequenceValues.mayHaveHiddenReaders }
     }
 
     /// Calls `done` with the statement to run, unless the lease ends first.
@@ -32,7 +34,9 @@ struct FailoverChecks {
                 if let error { return done(.failure(error)) }
                 checkSequenceReads(statement.statement) { error in
                     if let error { return done(.failure(error)) }
-                    guard let check = InsertIDCheck(statement, environment, lease, mode: mode) else { return done(.success(checked)) }
+                    guard let check = InsertIDCheck(statement, environment, lease, mode: mode) else {
+                        return done(.success(checked))
+                    }
                     check.mayPin { mayPin in
                         if !mayPin { checked.options.pinnedValues?.insertID = 0 }
                         done(.success(checked))
@@ -43,23 +47,29 @@ struct FailoverChecks {
     }
 
     private func mayReach(_ trait: SchemaTraits, _ statement: Statement, _ done: @escaping (Bool) -> Void) {
-        environment.check(statement.mentions(in: scope.localState.database, mode: mode), reaches: trait) { if lease.isActive { done($0 ?? true) } }
+        environment.check(statement.mentions(in: scope.localState.database, mode: mode), reaches: trait) {
+            if lease.isActive { done($0 ?? true) }
+        }
     }
 
     // MARK: A second run
 
-    /// The first run's reply was lost, and with it the server's report on its writes. A second run is safe only if none of them can have lasted.
+    /// The first run's reply was lost, and with it the server's report on its writes. A second run is safe only if none
+    /// of them can have lasted.
     private func checkRepetition(_ local: LocalStatement, _ done: @escaping (ReplyError?) -> Void) {
         let statement = local.statement
         let kind = local.classification
-        guard local.options.isRepetition, environment.role == .master, kind.transactionVerb == nil else { return done(nil) }
+        guard local.options.isRepetition, environment.role == .master, kind.transactionVerb == nil else {
+            return done(nil)
+        }
         let refusal = ReplyError.notRepeated("its first run may have made a change that lasts")
         // The system tables are not transactional.
         let namesSystemTable =
             scope.localState.database == SystemTables.databaseName
             || SessionFunctions.identifiers(in: statement.sql, mode: mode)?.contains("mysql") != false
         if kind.mayChangeData, namesSystemTable { return done(refusal) }
-        let wasRolledBack = lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
+        let wasRolledBack =
+            lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
         guard wasRolledBack || kind.isRepeatableRead else { return done(kind.mayChangeData ? refusal : nil) }
         mayReach(wasRolledBack ? .nonTransactional : .function, statement) { done($0 ? refusal : nil) }
     }
@@ -68,8 +78,8 @@ struct FailoverChecks {
 
     private func checkHiddenSequenceReads(_ statement: Statement, _ done: @escaping (ReplyError?) -> Void) {
         let kind = statement.classification
-        guard scope.localState.sequenceValues.mayHaveHiddenReaders, environment.role == .master, kind.transactionVerb == nil,
-            kind.statementClass != .session || kind.mayChangeData
+        guard scope.localState.sequenceValues.mayHaveHiddenReaders, environment.role == .master,
+            kind.transactionVerb == nil, kind.statementClass != .session || kind.mayChangeData
         else { return done(nil) }
         let traits: SchemaTraits = environment.sharedState.schema.traits
         guard !traits.isDisjoint(with: .stale) || traits.isSuperset(of: [.sequence, .readsLastValue]) else {
@@ -89,10 +99,13 @@ struct FailoverChecks {
         guard statement.classification.sessionFacts.contains(.readsLastSequenceValue),
             scope.localState.sequenceValues.mayBeMissing(at: lease.connection.sequencePlace)
         else { return done(nil) }
-        guard let sequences = EarlierValues(statement.sql, statement.classification, mode: mode).sequences else { return done(.sequenceValuesLost) }
+        guard let sequences = EarlierValues(statement.sql, statement.classification, mode: mode).sequences else {
+            return done(.sequenceValuesLost)
+        }
         guard !sequences.isEmpty else { return done(nil) }
         let values = sequences.map { sequence in
-            Array(", LASTVAL(".utf8) + (sequence.database.map { SQLText.quoted(name: $0) + ".".utf8 } ?? []) + SQLText.quoted(name: sequence.name)
+            Array(", LASTVAL(".utf8) + (sequence.database.map { SQLText.quoted(name: $0) + ".".utf8 } ?? [])
+                + SQLText.quoted(name: sequence.name)
                 + ")".utf8
         }
         lease.query(Array("VALUES (\(StateReader.countColumns)".utf8) + values.joined() + ") LIMIT 1".utf8) { result in
@@ -113,7 +126,16 @@ extension MariaDBConnection {
 
 extension ReplyError {
     fileprivate static let sequenceValueLost: ReplyError = ReplyError(
-        .diagnosticsGone, "the session's LASTVAL() was in another database connection, and is gone; this was not run: call NEXTVAL() first")
+        .diagnosticsGone,
+        """
+        the session's LASTVAL() was in another database connection, and is gone; this was not run: call NEXTVAL() first
+        """
+    )
     fileprivate static let sequenceValuesLost: ReplyError = ReplyError(
-        .connectionLost, "the session's LASTVAL() values went with its database connection, and this statement may read one; it was not run")
+        .connectionLost,
+        """
+        the session's LASTVAL() values went with its database connection, and this statement may read one; it was not \
+        run
+        """
+    )
 }

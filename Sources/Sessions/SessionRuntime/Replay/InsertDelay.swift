@@ -1,6 +1,7 @@
 import Synchronization
 
-/// Delays inserts on a new master while transactions are replayed, because those need the AUTO_INCREMENT values that they had before.
+/// Delays inserts on a new master while transactions are replayed, because those need the AUTO_INCREMENT values that
+/// they had before.
 final class InsertDelay: Sendable {
     /// Sessions that wait for a master find it within this time.
     private static let initialMs: Int = 40
@@ -11,7 +12,8 @@ final class InsertDelay: Sendable {
     private let quietAtMs = Atomic<Int>(0)
     private let runningCount = Atomic<Int>(0)
 
-    /// - Parameter inTransaction: A replay may be waiting for that transaction's locks, so the transaction waits only while replays advance.
+    /// - Parameter inTransaction: A replay may be waiting for that transaction's locks, so the transaction waits only
+    ///   while replays advance.
     func isActive(nowMs: Int, inTransaction: Bool) -> Bool {
         guard nowMs < deadlineMs.load(ordering: .relaxed) else { return false }
         return nowMs < quietAtMs.load(ordering: .relaxed) || !inTransaction && runningCount.load(ordering: .relaxed) > 0

@@ -9,10 +9,12 @@ import ReplicationLog
 import SessionMachine
 import StatementGate
 
-/// Checks that the AUTO_INCREMENT values of a replayed INSERT reach only its own rows, and that no other row has had them.
+/// Checks that the AUTO_INCREMENT values of a replayed INSERT reach only its own rows, and that no other row has had
+/// them.
 ///
-/// The column must be unique, so the INSERT waits for any open transaction that has one of the values, and fails if its row exists. Once the
-/// INSERT has run, the server's counter is past the values. Any other row that has had one is then in the binlog.
+/// The column must be unique, so the INSERT waits for any open transaction that has one of the values, and fails if its
+/// row exists. Once the INSERT has run, the server's counter is past the values. Any other row that has had one is then
+/// in the binlog.
 struct InsertIDCheck {
     private struct Column {
         let table: TableMap.Name
@@ -24,7 +26,9 @@ struct InsertIDCheck {
     }
 
     private static let searchQueue: DispatchQueue = DispatchQueue(label: "ddbnode.insert-ids")
-    private static let bytesByType: [String: Int] = ["tinyint": 1, "smallint": 2, "mediumint": 3, "int": 4, "bigint": 8]
+    private static let bytesByType: [String: Int] = [
+        "tinyint": 1, "smallint": 2, "mediumint": 3, "int": 4, "bigint": 8,
+    ]
 
     private let statement: Statement
     private let values: PinnedValues
@@ -47,7 +51,9 @@ struct InsertIDCheck {
 
     /// Nil unless only this term's transactions can have received the values again.
     private var searchStart: TermStart? {
-        environment.node.termStart.flatMap { start in values.term.map { start.predecessors.contains($0.serverID) } == true ? start : nil }
+        environment.node.termStart.flatMap { start in
+            values.term.map { start.predecessors.contains($0.serverID) } == true ? start : nil
+        }
     }
 
     /// Call this before the statement. If the answer is false, the statement must draw new values.
@@ -55,17 +61,25 @@ struct InsertIDCheck {
         if isOwnTerm || searchStart != nil { findColumn { done($0 != nil) } } else { done(false) }
     }
 
-    /// Call this after the statement, whose metadata lock now keeps the table as it is. If `done` receives an error, the replay must fail.
+    /// Call this after the statement, whose metadata lock now keeps the table as it is. If `done` receives an error,
+    /// the replay must fail.
     func confirm(rowCount: UInt64, _ done: @escaping (ReplyError?) -> Void) {
         findColumn { column in
             guard let column else { return done(ReplyError(.notRepeatable, "the table has changed during the replay")) }
             guard rowCount > 0, !isOwnTerm else { return done(nil) }
-            let refusal: ReplyError = ReplyError(.notRepeatable, "another row may have had the AUTO_INCREMENT value of the replayed statement")
+            let refusal: ReplyError = ReplyError(
+                .notRepeatable,
+                "another row may have had the AUTO_INCREMENT value of the replayed statement"
+            )
             guard let start = searchStart else { return done(refusal) }
             let span: UInt64 = rowCount == 1 || column.isConsecutive ? (rowCount - 1) * column.increment : .max
             let last: UInt64 = values.insertID + min(span, .max - values.insertID)
             let search: InsertedKeySearch = InsertedKeySearch(
-                column.table, column: column.index, columnBytes: column.bytes, keys: values.insertID...last)
+                column.table,
+                column: column.index,
+                columnBytes: column.bytes,
+                keys: values.insertID...last
+            )
             environment.loop.run(on: Self.searchQueue) {
                 search.findsNothing(since: start)
             } done: {
@@ -74,38 +88,53 @@ struct InsertIDCheck {
         }
     }
 
-    /// Calls `done` with nil unless the statement's own table is the only one that can draw the values, into a unique integer column.
+    /// Calls `done` with nil unless the statement's own table is the only one that can draw the values, into a unique
+    /// integer column.
     private func findColumn(_ done: @escaping (Column?) -> Void) {
-        let current: [UInt8]? = if case .execution(let values) = statement.form { values.database } else { lease.connection.session.database }
-        guard let insert = PlainInsert(statement.sql, statement.classification, mode: mode), let database = insert.database ?? current else {
+        let current: [UInt8]? =
+            if case .execution(let values) = statement.form { values.database } else {
+                lease.connection.session.database
+            }
+        guard let insert = PlainInsert(statement.sql, statement.classification, mode: mode),
+            let database = insert.database ?? current
+        else {
             return done(nil)
         }
-        let literal: ([UInt8]) -> String = { "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)" }
+        let literal: ([UInt8]) -> String = {
+            "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)"
+        }
         let (schema, table): (String, String) = (literal(database), literal(insert.table))
         let isOwnTable: String = "TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table)"
         let functions: [String] = insert.calledNames.map { literal($0) + " COLLATE utf8mb3_general_ci" } + ["NULL"]
         // A view has no index.
         let sql: String = """
-            SET STATEMENT max_statement_time=2 FOR SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ORDINAL_POSITION AS ordinal, DATA_TYPE AS type, \
-            COLUMN_NAME AS field, @@GLOBAL.auto_increment_increment AS increment FROM information_schema.COLUMNS \
-            WHERE \(isOwnTable) AND EXTRA LIKE '%auto_increment%' \
-            AND COLUMN_NAME IN (SELECT MIN(COLUMN_NAME) FROM information_schema.STATISTICS WHERE \(isOwnTable) AND NON_UNIQUE = 0 \
-            GROUP BY INDEX_NAME HAVING COUNT(*) = 1) \
-            AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
-            WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') \
-            AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name IN (\(functions.joined(separator: ", "))))
+            SET STATEMENT max_statement_time=2 FOR SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ORDINAL_POSITION AS \
+            ordinal, DATA_TYPE AS type, COLUMN_NAME AS field, @@GLOBAL.auto_increment_increment AS increment FROM \
+            information_schema.COLUMNS WHERE \(isOwnTable) AND EXTRA LIKE '%auto_increment%' AND COLUMN_NAME IN \
+            (SELECT MIN(COLUMN_NAME) FROM information_schema.STATISTICS WHERE \(isOwnTable) AND NON_UNIQUE = 0 GROUP \
+            BY INDEX_NAME HAVING COUNT(*) = 1) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE \
+            EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') AND \
+            NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name IN \
+            (\(functions.joined(separator: ", "))))
             """
-        environment.administratorConnection.query(sql) { if lease.isActive { done((try? $0.get()).flatMap { column($0, of: insert) }) } }
+        environment.administratorConnection.query(sql) {
+            if lease.isActive { done((try? $0.get()).flatMap { column($0, of: insert) }) }
+        }
     }
 
     private func column(_ found: SmallResult, of insert: PlainInsert) -> Column? {
-        guard found.rows.count == 1, let database = found["db"], let table = found["name"], let ordinal = found["ordinal"].flatMap({ Int($0) }),
-            let bytes = Self.bytesByType[found["type"] ?? ""]
+        guard found.rows.count == 1, let database = found["db"], let table = found["name"],
+            let ordinal = found["ordinal"].flatMap({ Int($0) }), let bytes = Self.bytesByType[found["type"] ?? ""]
         else { return nil }
-        let increments: [String?] = [found["increment"], lease.connection.session.variables["auto_increment_increment"]]
+        let increments: [String?] = [
+            found["increment"], lease.connection.session.variables["auto_increment_increment"],
+        ]
         return Column(
-            table: TableMap.Name(database: database, table: table), index: ordinal - 1, bytes: bytes,
+            table: TableMap.Name(database: database, table: table),
+            index: ordinal - 1,
+            bytes: bytes,
             increment: increments.compactMap { $0.flatMap { UInt64($0) } }.max() ?? 1,
-            isConsecutive: !insert.mayMixExplicitValues(inColumn: found["field"] ?? "", isFirst: ordinal == 1))
+            isConsecutive: !insert.mayMixExplicitValues(inColumn: found["field"] ?? "", isFirst: ordinal == 1)
+        )
     }
 }

@@ -21,18 +21,27 @@ final class TransactionReplayer {
 
     private var environment: SessionEnvironment { scope.environment }
     var isRecording: Bool { machine.isRecording }
-    var canSurviveSwitchover: Bool { machine.canSurviveSwitchover && (!scope.state.isForwarded || scope.forwardedID != nil) }
+    var canSurviveSwitchover: Bool {
+        machine.canSurviveSwitchover && (!scope.state.isForwarded || scope.forwardedID != nil)
+    }
 
     func statementReceived(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
         guard scope.state.isDriverClient else { return }
         scope.replies.holdsRollbacks = !scope.state.isForwarded
-        machine.statementReceived(ReplayMachine.Request(sql, form, number: number), hasID: scope.state.transactionIDs.nextID != nil)
+        machine.statementReceived(
+            ReplayMachine.Request(sql, form, number: number),
+            hasID: scope.state.transactionIDs.nextID != nil
+        )
     }
 
     func classified(_ statement: Statement?, mode: LexicalMode) {
         guard scope.state.isDriverClient else { return }
-        if let statement { inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) } }
-        if lastReplayed != nil, let statement { lastReplayed?.setClassification(as: statement.classification, in: mode) }
+        if let statement {
+            inPlace(&scope.state) { machine.classified(statement, $0, mode: mode, environment.conditions) }
+        }
+        if lastReplayed != nil, let statement {
+            lastReplayed?.setClassification(as: statement.classification, in: mode)
+        }
         guard inPlace(&machine, { $0.needsSummary }) else { return }
         if !scope.replies.isSummarizing { scope.replies.beginSummary() }
         guard let statement, statement.classification.sessionFacts.contains(.advisoryLock), statement.form.isText,
@@ -63,7 +72,9 @@ final class TransactionReplayer {
 
     /// Returns whether a replay has begun. It ends with `StatementPipeline.replayEnded`.
     func replayIfLost() -> Bool {
-        guard machine.isRecording, !scope.state.isForwarded, scope.state.transactionIDs.nextID == nil else { return false }
+        guard machine.isRecording, !scope.state.isForwarded, scope.state.transactionIDs.nextID == nil else {
+            return false
+        }
         let isLost = scope.state.isTransactionLost(environment.conditions, driver.localExecutor.connectionFacts)
         let actions = machine.masterChanged(isTransactionLost: isLost, environment.conditions)
         if !actions.isEmpty { perform(after: 0) { _ in actions } }
@@ -77,7 +88,8 @@ final class TransactionReplayer {
         scope.replies.isMuted = false
     }
 
-    private func perform(after milliseconds: Int, _ actions: @escaping (TransactionReplayer) -> [ReplayMachine.Action]) {
+    private func perform(after milliseconds: Int, _ actions: @escaping (TransactionReplayer) -> [ReplayMachine.Action])
+    {
         timer = environment.loop.after(milliseconds: milliseconds) { [self, driver] in
             timer = nil
             for action in actions(self) where driver.pipeline != nil { perform(action) }
@@ -93,7 +105,12 @@ final class TransactionReplayer {
             scope.replies.beginSummary()
             scope.replies.isMuted = true
             lastReplayed = MeasuredStatement(entry.sql)
-            driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
+            driver.submit(
+                entry.sql,
+                entry.form,
+                number: 0,
+                RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed)
+            )
         case .resume(let request, let isRepetition):
             lastReplayed = MeasuredStatement(request.sql)
             scope.replies.holdsRollbacks = true
@@ -101,13 +118,19 @@ final class TransactionReplayer {
         case .abandon(let error): scope.state.transactionAbandoned(with: error)
         case .recordResult(let isCompleted):
             environment.meter.addReplay(isCompleted: isCompleted)
-            if isCompleted { return environment.log.info("a transaction was replayed", ["session": "\(scope.id.rawValue)"]) }
+            if isCompleted {
+                return environment.log.info("a transaction was replayed", ["session": "\(scope.id.rawValue)"])
+            }
             environment.log.notice(
-                "a transaction could not be replayed", ["session": "\(scope.id.rawValue)", "statement": lastReplayed?.digestText() ?? "-"])
+                "a transaction could not be replayed",
+                ["session": "\(scope.id.rawValue)", "statement": lastReplayed?.digestText() ?? "-"]
+            )
         case .checkNames(let names, let delayMs):
             timer = environment.loop.after(milliseconds: delayMs) { [self, driver] in
                 driver.mayReachNonTransactionalTable(names) { [self] mayLast in
-                    perform(after: 0) { $0.machine.namesChecked(mayLast: mayLast, $0.environment.conditions, nowMs: EventLoop.nowMs()) }
+                    perform(after: 0) {
+                        $0.machine.namesChecked(mayLast: mayLast, $0.environment.conditions, nowMs: EventLoop.nowMs())
+                    }
                 }
             }
         case .send(let error): scope.replies.failed(error)

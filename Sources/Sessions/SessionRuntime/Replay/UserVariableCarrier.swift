@@ -1,7 +1,8 @@
 import MariaDBConnector
 import SessionMachine
 
-/// Reads a session's user variables before a switchover, and records them as a setting that the next connection receives.
+/// Reads a session's user variables before a switchover, and records them as a setting that the next connection
+/// receives.
 final class UserVariableCarrier {
     private let scope: SessionScope
     private let driver: StatementDriver
@@ -14,7 +15,8 @@ final class UserVariableCarrier {
         self.driver = driver
     }
 
-    /// Returns whether the switchover must wait for the values. If they cannot be copied, the session ends with its connection.
+    /// Returns whether the switchover must wait for the values. If they cannot be copied, the session ends with its
+    /// connection.
     ///
     /// - Parameter waitsForStatement: whether the switchover may still wait for a running statement.
     func carry(waitsForStatement: Bool, onSuccess: @escaping () -> Void) -> Bool {

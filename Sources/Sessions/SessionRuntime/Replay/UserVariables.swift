@@ -8,7 +8,8 @@ struct UserVariables {
 
     /// The table truncates long values, so only the names and types are read from it.
     static let listSQL: String = """
-        SELECT CAST(VARIABLE_NAME AS BINARY), CAST(VARIABLE_TYPE AS BINARY) FROM information_schema.USER_VARIABLES LIMIT \(countMax + 1)
+        SELECT CAST(VARIABLE_NAME AS BINARY), CAST(VARIABLE_TYPE AS BINARY) FROM information_schema.USER_VARIABLES \
+        LIMIT \(countMax + 1)
         """
 
     private var variables: [(name: String, type: String)] = []
@@ -23,21 +24,26 @@ struct UserVariables {
         }
     }
 
-    /// A query for each variable's text, in hexadecimal if it is a string, and its character set and collation. It is nil if there are none.
+    /// A query for each variable's text, in hexadecimal if it is a string, and its character set and collation. It is
+    /// nil if there are none.
     var valuesSQL: String? {
         let columns = variables.flatMap { name, type in
             // HEX() writes its digits in the connection's character set, which may be utf16.
             let hex: String = "CONVERT(HEX(LEFT(CAST(\(name) AS BINARY), \(Self.bytesMax + 1))) USING ascii)"
-            // A geometry is listed as a string, and would be copied as one. It allows no arithmetic, so the query then fails.
+            // A geometry is listed as a string, and would be copied as one. It allows no arithmetic, so the query then
+            // fails.
             let charset: String = "IF(FALSE, \(name) + 0, CHARSET(\(name)))"
             return [type == "VARCHAR" ? hex : name, charset, "COLLATION(\(name))"]
         }
-        return columns.isEmpty ? nil : "SELECT \(columns.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")) LIMIT 1"
+        return columns.isEmpty
+            ? nil : "SELECT \(columns.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")) LIMIT 1"
     }
 
     /// Returns the list for a SET statement, or nil if a value is too large or of an unknown type.
     func assignments(_ row: [String?]) -> String? {
-        guard row.count == 3 * variables.count, variables.indices.reduce(0, { $0 + (row[3 * $1]?.utf8.count ?? 0) }) <= 2 * Self.bytesMax else {
+        guard row.count == 3 * variables.count,
+            variables.indices.reduce(0, { $0 + (row[3 * $1]?.utf8.count ?? 0) }) <= 2 * Self.bytesMax
+        else {
             return nil
         }
         var list: [String] = []

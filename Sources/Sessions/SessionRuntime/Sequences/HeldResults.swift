@@ -3,9 +3,11 @@ import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 
-/// Keeps a statement's results from its client until the marks of its sequences are replicated. A driver may use a row before the reply has ended.
+/// Keeps a statement's results from its client until the marks of its sequences are replicated. A driver may use a row
+/// before the reply has ended.
 ///
-/// Most statements end first. The results of a long or large one leave in batches, each after marks that were read after its last row.
+/// Most statements end first. The results of a long or large one leave in batches, each after marks that were read
+/// after its last row.
 final class HeldResults: ReplySink {
     /// Replicates the marks. Its callback receives nil on success, and otherwise the reason.
     typealias Replication = (@escaping (String?) -> Void) -> Void
@@ -23,9 +25,13 @@ final class HeldResults: ReplySink {
     private var batchTimer: TimerID?
     private var isReplicating: Bool = false
 
-    /// - Parameter onFailure: called if the statement cannot go on, because it waits for a batch whose marks could not be replicated.
+    /// - Parameter onFailure: called if the statement cannot go on, because it waits for a batch whose marks could not
+    ///   be replicated.
     init(
-        for client: any ReplySink, _ loop: EventLoop, _ lease: ConnectionLease, replicate: @escaping Replication,
+        for client: any ReplySink,
+        _ loop: EventLoop,
+        _ lease: ConnectionLease,
+        replicate: @escaping Replication,
         onFailure: @escaping (String) -> Void
     ) {
         (self.client, self.loop, self.lease) = (client, loop, lease)

@@ -8,10 +8,12 @@ import SchemaCatalog
 
 /// On a master, replicates the mark of a sequence before a client learns a value below it.
 ///
-/// MariaDB logs the refill of a sequence's cache only when the refilling statement ends, while other statements draw from the cache at once.
-/// It may also log two refills in the wrong order. The log alone therefore does not show which values have been given out.
+/// MariaDB logs the refill of a sequence's cache only when the refilling statement ends, while other statements draw
+/// from the cache at once. It may also log two refills in the wrong order. The log alone therefore does not show which
+/// values have been given out.
 ///
-/// One round reads the sequences of all statements that wait, and stores the marks that have changed. Its writes wait for a quorum.
+/// One round reads the sequences of all statements that wait, and stores the marks that have changed. Its writes wait
+/// for a quorum.
 @LoopActor final class SequenceKeeper {
     private typealias Completion = @LoopActor (SequenceWatch.Outcome) -> Void
 
@@ -83,7 +85,9 @@ import SchemaCatalog
         isInRound = true
         let round: [Waiter] = waiters
         waiters = []
-        guard !isStopped, round.contains(where: { !schema.sequences(reachedBy: $0.use.mentions).isComplete || $0.use.isDDL }) else {
+        guard !isStopped,
+            round.contains(where: { !schema.sequences(reachedBy: $0.use.mentions).isComplete || $0.use.isDDL })
+        else {
             return prepare(round)
         }
         context.database.schema.afterReading { [self] in prepare(round) }
@@ -96,25 +100,34 @@ import SchemaCatalog
                 prepare(round)
             }
         }
-        let reached: [(names: Set<ObjectName>, isComplete: Bool)] = round.map { schema.sequences(reachedBy: $0.use.mentions) }
+        let reached: [(names: Set<ObjectName>, isComplete: Bool)] = round.map {
+            schema.sequences(reachedBy: $0.use.mentions)
+        }
         if isStopped, reached.contains(where: { !$0.isComplete }) { return fail(round, .closed) }
         let used: [Set<ObjectName>] = reached.map(\.names)
         var wanted: Set<ObjectName> = Set(used.joined())
         // The mark of a dropped sequence would advance a later one of that name.
-        if round.contains(where: \.use.isDDL) { wanted.formUnion(Set(marks.keys).subtracting(schema.objects(with: .sequence).map(\.name))) }
+        if round.contains(where: \.use.isDDL) {
+            wanted.formUnion(Set(marks.keys).subtracting(schema.objects(with: .sequence).map(\.name)))
+        }
         readStates(Array(wanted)[...], into: marks, locked: [], round) { [self] found, locked in
             // Sessions report their states in any order.
-            let new: [ObjectName: SequenceMark] = round.flatMap(\.use.lockedStates).reduce(into: found) { marks, state in
+            let new: [ObjectName: SequenceMark] = round.flatMap(\.use.lockedStates).reduce(into: found) {
+                marks,
+                state in
                 if locked.contains(state.key) { marks[state.key] = state.value.mark(notBefore: marks[state.key]) }
             }
             let writes: [String] = SequenceMarks.storeSQL(new, over: marks)
             isStoring = true
-            connection.runInOrder((hasTable || writes.isEmpty ? [] : [SequenceMarks.createSQL]) + writes) { [self] result in
+            connection.runInOrder((hasTable || writes.isEmpty ? [] : [SequenceMarks.createSQL]) + writes) {
+                [self] result in
                 isStoring = false
                 if case .failure(let error) = result { return fail(round, error) }
                 (self.marks, hasTable) = (new, hasTable || !writes.isEmpty)
                 for (waiter, sequences) in zip(round, used) {
-                    let unread: [ObjectName] = sequences.filter { locked.contains($0) && waiter.use.lockedStates[$0] == nil }
+                    let unread: [ObjectName] = sequences.filter {
+                        locked.contains($0) && waiter.use.lockedStates[$0] == nil
+                    }
                     if unread.isEmpty || waiter.use.mayHoldLocks {
                         finish(waiter, .replicated)
                     } else if waiter.use.canReadLocked, !waiter.use.requested.isSuperset(of: unread) {
@@ -130,7 +143,10 @@ import SchemaCatalog
 
     /// Calls `done` with the updated marks, and with the sequences that could not be read because they are locked.
     private func readStates(
-        _ sequences: ArraySlice<ObjectName>, into marks: [ObjectName: SequenceMark], locked: Set<ObjectName>, _ round: [Waiter],
+        _ sequences: ArraySlice<ObjectName>,
+        into marks: [ObjectName: SequenceMark],
+        locked: Set<ObjectName>,
+        _ round: [Waiter],
         done: @escaping @LoopActor ([ObjectName: SequenceMark], Set<ObjectName>) -> Void
     ) {
         guard let sequence = sequences.first else { return done(marks, locked) }
@@ -149,12 +165,18 @@ import SchemaCatalog
     /// Calls `done` with nil if the table does not exist. Any other error ends the round.
     private func query(_ sql: String, _ round: [Waiter], done: @escaping @LoopActor ([[String?]]?) -> Void) {
         connection.query(sql) { [self] result in
-            if case .failure(let error) = result, !error.isMissingTable { fail(round, error) } else { done((try? result.get())?.rows) }
+            if case .failure(let error) = result, !error.isMissingTable {
+                fail(round, error)
+            } else {
+                done((try? result.get())?.rows)
+            }
         }
     }
 
     private func fail(_ round: [Waiter], _ error: DatabaseError) {
-        if !error.lostConnection { context.log.error("the mark of a sequence could not be stored", ["error": "\(error)"]) }
+        if !error.lostConnection {
+            context.log.error("the mark of a sequence could not be stored", ["error": "\(error)"])
+        }
         marks = nil
         for waiter in round { finish(waiter, .failed(reason: error.messageText)) }
         endRound()

@@ -5,8 +5,8 @@ import SessionMachine
 
 /// A statement's wait for the marks of its sequences.
 ///
-/// DDL that waits for the session's transaction locks the `SequenceKeeper` out, which is a deadlock that the server cannot see. The session
-/// then reads the sequence itself, under the metadata lock that it has.
+/// DDL that waits for the session's transaction locks the `SequenceKeeper` out, which is a deadlock that the server
+/// cannot see. The session then reads the sequence itself, under the metadata lock that it has.
 struct SequenceWait {
     private static let timeoutVariable: String = "lock_wait_timeout"
 
@@ -20,7 +20,8 @@ struct SequenceWait {
     func begin(_ use: SequenceUse, isRunning: Bool) {
         var use: SequenceUse = use
         // A temporary table could hide the sequence.
-        use.canReadLocked = !isRunning && lease.connection.inTransaction && !scope.localState.pins.mayHaveTemporaryTables
+        use.canReadLocked =
+            !isRunning && lease.connection.inTransaction && !scope.localState.pins.mayHaveTemporaryTables
         submit(use)
     }
 

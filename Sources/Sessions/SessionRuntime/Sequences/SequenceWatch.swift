@@ -11,8 +11,8 @@ struct SequenceUse: Sendable {
     let mentions: Mentions
     /// Whether the statement may have created, renamed or dropped a sequence.
     let isDDL: Bool
-    /// Whether the session may hold table locks, which may be what keeps the node from reading a sequence. No other statement's refill is
-    /// then missing from the log.
+    /// Whether the session may hold table locks, which may be what keeps the node from reading a sequence. No other
+    /// statement's refill is then missing from the log.
     let mayHoldLocks: Bool
     /// Whether the session offers to read the sequences that the keeper finds locked.
     var canReadLocked: Bool = false
@@ -54,7 +54,9 @@ final class SequenceWatch: Sendable {
     func publish(_ new: @escaping Keeper) { keepers.withLock { $0.current = new } }
 
     /// Call this when the database opens again after its keeper has stopped, before another keeper starts.
-    func beginRun(nowNs: UInt64) { keepers.withLock { if let stopped = $0.current { $0 = Keepers(former: stopped, runBeganNs: nowNs) } } }
+    func beginRun(nowNs: UInt64) {
+        keepers.withLock { if let stopped = $0.current { $0 = Keepers(former: stopped, runBeganNs: nowNs) } }
+    }
 
     private func keeper(at beganNs: UInt64) -> Keeper? {
         let found: Keepers = keepers.withLock { $0 }
@@ -63,15 +65,19 @@ final class SequenceWatch: Sendable {
 
     /// Returns false for nearly all statements on a server without sequences.
     func mayConcern(_ kind: Classification) -> Bool {
-        schema.traits.contains(.sequence) || kind.sessionFacts.contains(.advancesSequence) || !kind.classes.isDisjoint(with: Self.ddlClasses)
+        schema.traits.contains(.sequence) || kind.sessionFacts.contains(.advancesSequence)
+            || !kind.classes.isDisjoint(with: Self.ddlClasses)
     }
 
     /// Returns nil if the statement can have used or changed no sequence.
-    func use(by statement: Statement, beganNs: UInt64, _ session: borrowing LocalState, mode: LexicalMode) -> (SequenceUse, Keeper)? {
+    func use(by statement: Statement, beganNs: UInt64, _ session: borrowing LocalState, mode: LexicalMode) -> (
+        SequenceUse, Keeper
+    )? {
         let kind: Classification = statement.classification
         let isDDL: Bool = !kind.classes.isDisjoint(with: Self.ddlClasses)
         let drawsOnlyThroughView: Bool = !isDDL && !kind.mayAdvanceSequence && !kind.hasCompoundStatement
-        guard statement.form.executesStatement, !drawsOnlyThroughView || schema.mayHaveSessionView && kind.classes != StatementClasses(.transaction),
+        guard statement.form.executesStatement,
+            !drawsOnlyThroughView || schema.mayHaveSessionView && kind.classes != StatementClasses(.transaction),
             let keeper = keeper(at: beganNs)
         else { return nil }
         let mentions: Mentions = statement.mentions(in: session.database, mode: mode)
@@ -79,7 +85,9 @@ final class SequenceWatch: Sendable {
             guard schema.traits.contains(.sequence) || mentions.mayContain("sequence") else { return nil }
         } else {
             let reached: (names: Set<ObjectName>, isComplete: Bool) = schema.sequences(
-                reachedBy: mentions, along: drawsOnlyThroughView ? .fromViews : .all)
+                reachedBy: mentions,
+                along: drawsOnlyThroughView ? .fromViews : .all
+            )
             guard !reached.names.isEmpty || !reached.isComplete else { return nil }
         }
         let mayHoldLocks: Bool = session.pins.contains(.tableLocks) || kind.sessionFacts.contains(.locksTables)

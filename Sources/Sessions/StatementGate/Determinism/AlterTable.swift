@@ -28,7 +28,9 @@ struct AlterTable {
         var start = item.lowerBound
         // Skip NOWAIT or WAIT n.
         if tokens.word(start) == "nowait" { start += 1 }
-        if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.elements[start + 1].kind == .number { start += 2 }
+        if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.elements[start + 1].kind == .number {
+            start += 2
+        }
         if tokens.word(start) != "add" { onlyAdds = false }
         switch tokens.word(start) {
         case "add": analyzeAdd(tokens, start + 1..<max(start + 1, item.upperBound))
@@ -40,7 +42,12 @@ struct AlterTable {
             guard let column = TableColumn(tokens, first..<max(first, item.upperBound)) else { return }
             columnChanges.append(.define(column, replacing: tokens.name(name).lowercased()))
         case "rename" where tokens.word(start + 1) == "column":
-            columnChanges.append(.rename(tokens.name(item.upperBound - 3).lowercased(), to: tokens.name(item.upperBound - 1).lowercased()))
+            columnChanges.append(
+                .rename(
+                    tokens.name(item.upperBound - 3).lowercased(),
+                    to: tokens.name(item.upperBound - 1).lowercased()
+                )
+            )
         case "drop": analyzeDrop(tokens, start + 1..<max(start + 1, item.upperBound))
         case "discard", "import": if tokens.hasTopLevelWord(["tablespace"], in: item) { movesTablespace = true }
         case "order": sortsRows = true
@@ -64,8 +71,12 @@ struct AlterTable {
         default:
             if tokens.word(start) == "column" { start += 1 }
             if tokens.hasWords("if", "not", "exists", at: start) { start += 3 }
-            guard tokens.isCharacter(start, "(") else { return analyzeColumn(tokens, start..<max(start, rest.upperBound), isNew: true) }
-            for column in tokens.splitAtCommas(in: start + 1..<max(start + 1, tokens.indexAfterParentheses(start, in: rest) - 1)) {
+            guard tokens.isCharacter(start, "(") else {
+                return analyzeColumn(tokens, start..<max(start, rest.upperBound), isNew: true)
+            }
+            for column in tokens.splitAtCommas(
+                in: start + 1..<max(start + 1, tokens.indexAfterParentheses(start, in: rest) - 1)
+            ) {
                 analyzeColumn(tokens, column, isNew: true)
             }
         }
@@ -93,6 +104,8 @@ struct AlterTable {
         }
         dropsKeyOrColumn = true
         if tokens.hasWords("if", "exists", at: start) { start += 2 }
-        if start < rest.upperBound, tokens.word(start) != "primary" { droppedKeys.append(tokens.elements[start].content) }
+        if start < rest.upperBound, tokens.word(start) != "primary" {
+            droppedKeys.append(tokens.elements[start].content)
+        }
     }
 }

@@ -1,4 +1,5 @@
-/// Kinds of statement that replicate as SQL text, so that slaves re-execute them. They are grouped by the settings that can affect the result.
+/// Kinds of statement that replicate as SQL text, so that slaves re-execute them. They are grouped by the settings that
+/// can affect the result.
 @usableFromInline package struct DDLKinds: OptionSet, Hashable, Sendable {
     @usableFromInline package let rawValue: UInt16
 
@@ -25,7 +26,8 @@
     /// A stored program whose body contains CREATE TABLE … SELECT.
     package static let storedCreateFromQuery = DDLKinds(rawValue: 1 << 8)
 
-    /// DDL that sets its own sql_mode, either to a non-literal or to a mode under which the server omits parts of the DDL from the binlog.
+    /// DDL that sets its own sql_mode, either to a non-literal or to a mode under which the server omits parts of the
+    /// DDL from the binlog.
     package static let lossySQLMode = DDLKinds(rawValue: 1 << 9)
 
     static let create: DDLKinds = [createWithoutEngine, createWithEngine, createFromQuery]

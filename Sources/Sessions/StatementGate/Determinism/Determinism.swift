@@ -1,13 +1,16 @@
-/// Describes what could make a SQL text give different results when slaves re-execute it: session settings, table state or nondeterministic values.
+/// Describes what could make a SQL text give different results when slaves re-execute it: session settings, table state
+/// or nondeterministic values.
 package struct Determinism: Sendable, Equatable {
     package internal(set) var ddlKinds: DDLKinds = []
     /// The sources of nondeterminism that the text alone reveals, in order.
     package internal(set) var nondeterminismReasons: [NondeterminismReason] = []
-    /// The text's own assignments to variables that affect DDL. The session's state does not show them before the text runs.
+    /// The text's own assignments to variables that affect DDL. The session's state does not show them before the text
+    /// runs.
     package internal(set) var settings: [Setting] = []
     /// The table checks to run against the server before the text executes.
     package internal(set) var tablePreconditions: [TablePrecondition] = []
-    /// The offset at which ENGINE can be inserted into a CREATE TABLE that names none, or nil if there is no such offset.
+    /// The offset at which ENGINE can be inserted into a CREATE TABLE that names none, or nil if there is no such
+    /// offset.
     package internal(set) var engineInsertionOffset: Int?
 
     package init() {}
@@ -34,13 +37,17 @@ package struct Determinism: Sendable, Equatable {
 
     mutating func formUnion(_ other: Determinism) {
         ddlKinds.formUnion(other.ddlKinds)
-        for obstacle in other.nondeterminismReasons where !nondeterminismReasons.contains(obstacle) { nondeterminismReasons.append(obstacle) }
+        for obstacle in other.nondeterminismReasons where !nondeterminismReasons.contains(obstacle) {
+            nondeterminismReasons.append(obstacle)
+        }
         for setting in other.settings where !settings.contains(setting) { settings.append(setting) }
-        for look in other.tablePreconditions where !tablePreconditions.contains(look) { tablePreconditions.append(look) }
+        for look in other.tablePreconditions where !tablePreconditions.contains(look) {
+            tablePreconditions.append(look)
+        }
     }
 
-    /// Returns the analysis for a statement in a stored program or compound statement. Its tables cannot be checked in advance, so each check is
-    /// replaced by its assumed result.
+    /// Returns the analysis for a statement in a stored program or compound statement. Its tables cannot be checked in
+    /// advance, so each check is replaced by its assumed result.
     func withoutTableChecks() -> Determinism {
         var found = self
         for look in tablePreconditions where !look.isAssumedToPass { found.addReason(look.failureReason) }
@@ -72,7 +79,8 @@ package struct TablePrecondition: Sendable, Hashable {
         case isUnversioned
         /// No foreign key refers to a table of the database. This check names only a database.
         case hasNoReferencedTables
-        /// The changes add no column that MariaDB replicates wrongly. Without changes, the table is copied, and must have no such column.
+        /// The changes add no column that MariaDB replicates wrongly. Without changes, the table is copied, and must
+        /// have no such column.
         case hasReplicableColumns(after: [ColumnChange])
     }
 
@@ -87,7 +95,8 @@ package struct TablePrecondition: Sendable, Hashable {
     package let database: [UInt8]?
     package let table: [UInt8]
     package let requirement: Requirement
-    /// A condition under which the requirement need not hold, because the statement then does not depend on the order of the rows.
+    /// A condition under which the requirement need not hold, because the statement then does not depend on the order
+    /// of the rows.
     package var exemption: OrderExemption?
     /// Whether the statement certainly runs under the `sql_mode` that the session has at the check.
     package var hasSessionSQLMode: Bool = false

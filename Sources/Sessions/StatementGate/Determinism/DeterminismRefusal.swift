@@ -12,12 +12,16 @@ package struct SessionOverrides: Sendable, Hashable {
 }
 
 /// Returns a refusal if static analysis shows that the text could give different results on different nodes.
-func refusal(of classification: Classification, _ session: @autoclosure () -> SessionOverrides, _ options: GateOptions) -> Refusal? {
+func refusal(of classification: Classification, _ session: @autoclosure () -> SessionOverrides, _ options: GateOptions)
+    -> Refusal?
+{
     guard classification.needsDeterminismCheck else { return nil }
     var determinism = classification.determinism
     // The master resolves this text, and checks the result before it runs.
     if classification.dynamicText != nil { determinism.ddlKinds.remove(.callOrDynamicSQL) }
-    if options.checksCalledRoutines, !classification.classes.contains(.opaque) { determinism.ddlKinds.remove(.callOrDynamicSQL) }
+    if options.checksCalledRoutines, !classification.classes.contains(.opaque) {
+        determinism.ddlKinds.remove(.callOrDynamicSQL)
+    }
     let values: ServerVariableDefaults = options.serverDefaults
     let isAlone = classification.statementCount == 1
     let why =
@@ -41,34 +45,55 @@ private func explanation(for session: SessionOverrides, _ determinism: Determini
 
 private func explanation(under modes: [String], _ kinds: DDLKinds) -> String? {
     if kinds.contains(.lossySQLMode) {
-        return "under the sql_mode that it sets, the server omits parts of the DDL from the binlog; set sql_mode to '' or ANSI_QUOTES instead"
+        return
+            """
+            under the sql_mode that it sets, the server omits parts of the DDL from the binlog; set sql_mode to '' or \
+            ANSI_QUOTES instead
+            """
     }
     if kinds.contains(.storedProgram), modes.contains(LossySQLMode.affectingStoredPrograms) {
-        return "the binlog omits NO_DIR_IN_CREATE from the sql_mode stored with routines, triggers and events; set sql_mode without it"
+        return
+            """
+            the binlog omits NO_DIR_IN_CREATE from the sql_mode stored with routines, triggers and events; set \
+            sql_mode without it
+            """
     }
-    guard !kinds.isDisjoint(with: [.createFromQuery, .storedCreateFromQuery]), let mode = modes.first(where: LossySQLMode.affectingTables.contains)
+    guard !kinds.isDisjoint(with: [.createFromQuery, .storedCreateFromQuery]),
+        let mode = modes.first(where: LossySQLMode.affectingTables.contains)
     else {
         return nil
     }
     return
-        "with \(mode) in sql_mode the server omits parts of the table definition from the binlog; write SET STATEMENT sql_mode='ANSI_QUOTES' FOR "
-        + "before it, or create the table, then fill it with INSERT … SELECT"
+        """
+        with \(mode) in sql_mode the server omits parts of the table definition from the binlog; write SET STATEMENT \
+        sql_mode='ANSI_QUOTES' FOR before it, or create the table, then fill it with INSERT … SELECT
+        """
 }
 
-private func explanation(for setting: Determinism.Setting, _ kinds: DDLKinds, _ isAlone: Bool, _ values: ServerVariableDefaults) -> String? {
+private func explanation(
+    for setting: Determinism.Setting,
+    _ kinds: DDLKinds,
+    _ isAlone: Bool,
+    _ values: ServerVariableDefaults
+) -> String? {
     let name = setting.name
     guard values.differs(name, setting.value) else { return nil }
     let isOverruled = SessionVariables.effect(of: name) == .resetByNode
     switch setting.scope {
     case .server:
         return
-            "\(name) affects DDL, and the nodes would not change it at the same point of the log; set it in the configuration of every node (database.options)"
+            """
+            \(name) affects DDL, and the nodes would not change it at the same point of the log; set it in the \
+            configuration of every node (database.options)
+            """
     case .body: break
     case .session where isAlone: return nil
     case .session, .statement:
         guard isOverruled || !kinds.isDisjoint(with: SessionVariables.kinds(affectedBy: name)) else { return nil }
     }
-    if isOverruled { return "with \(name) off the server can lose rows that it has written to the binlog; remove the setting" }
+    if isOverruled {
+        return "with \(name) off the server can lose rows that it has written to the binlog; remove the setting"
+    }
     return "the other nodes re-execute DDL without this setting of \(name); remove it\(advice(for: name))"
 }
 

@@ -4,7 +4,8 @@ package struct ServerVariableDefaults: Sendable, Hashable {
 
     package init(_ values: [String: String] = [:]) { self.values = values.mapValues(Self.canonical) }
 
-    /// Whether the value differs from the server's default. A nil value stands for a non-literal and always counts as different.
+    /// Whether the value differs from the server's default. A nil value stands for a non-literal and always counts as
+    /// different.
     package func differs(_ name: String, _ value: String?) -> Bool {
         guard let value else { return true }
         return value.lowercased() != "default" && values[name] != Self.canonical(value)

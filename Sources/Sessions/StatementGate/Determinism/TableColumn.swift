@@ -6,7 +6,9 @@ package struct TableColumn: Hashable, Sendable {
         case expression([String], isStored: Bool)
     }
 
-    private static let constraintWords: Set<String> = ["primary", "key", "index", "unique", "fulltext", "spatial", "constraint", "foreign", "check"]
+    private static let constraintWords: Set<String> = [
+        "primary", "key", "index", "unique", "fulltext", "spatial", "constraint", "foreign", "check",
+    ]
 
     /// The lowercase name.
     var name: String
@@ -61,15 +63,21 @@ package struct TableColumn: Hashable, Sendable {
 
     /// Returns the lowercase columns of an element that defines a key, or of the rest of a CREATE INDEX.
     static func keyColumns(_ tokens: TokenBuffer, _ element: Range<Int>) -> [String] {
-        guard let open = element.first(where: { tokens.isCharacter($0, "(") }), tokens.word(open - 1) != "check" else { return [] }
-        let parts = tokens.splitAtCommas(in: open + 1..<max(open + 1, tokens.indexAfterParentheses(open, in: element) - 1))
+        guard let open = element.first(where: { tokens.isCharacter($0, "(") }), tokens.word(open - 1) != "check" else {
+            return []
+        }
+        let parts = tokens.splitAtCommas(
+            in: open + 1..<max(open + 1, tokens.indexAfterParentheses(open, in: element) - 1)
+        )
         return parts.map { tokens.name($0.lowerBound).lowercased() }
     }
 
     private static func pieces(_ tokens: TokenBuffer, _ range: Range<Int>) -> [String] {
         range.map { index in
             let token = tokens.elements[index]
-            return token.isName ? tokens.name(index).lowercased() : String(Unicode.Scalar(token.kind == .punctuation ? token.punctuationByte : 0x27))
+            return token.isName
+                ? tokens.name(index).lowercased()
+                : String(Unicode.Scalar(token.kind == .punctuation ? token.punctuationByte : 0x27))
         }
     }
 }

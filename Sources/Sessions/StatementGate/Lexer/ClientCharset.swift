@@ -28,13 +28,17 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
             (.utf8, "utf8mb4 utf8mb3 utf8"),
             (
                 .plain,
-                "ascii binary cp1251 cp1256 cp1257 cp850 hp8 koi8r koi8u macce macroman tis620 euckr gb2312 eucjpms ujis"
+                """
+                ascii binary cp1251 cp1256 cp1257 cp850 hp8 koi8r koi8u macce macroman tis620 euckr gb2312 eucjpms ujis
+                """
             ),
             (.blankA0, "armscii8 cp1250 dec8 geostd8 greek hebrew latin1 latin2 latin5 latin7"),
             (.blankFF, "cp852 cp866 keybcs2"),
             (.gbk, "gbk"), (.big5, "big5"), (.sjis, "sjis cp932"), (.unreadable, "swe7"),
         ]
-        return Dictionary(uniqueKeysWithValues: lists.flatMap { list in list.1.split(separator: " ").map { (String($0), list.0) } })
+        return Dictionary(
+            uniqueKeysWithValues: lists.flatMap { list in list.1.split(separator: " ").map { (String($0), list.0) } }
+        )
     }()
 
     /// The byte above 127 that counts as whitespace, or a space if there is none.
@@ -61,7 +65,8 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
 }
 
 extension ClientCharset {
-    /// The character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
+    /// The character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a
+    /// session to UTF-8.
     package init(parsing name: String?) {
         let charset: ClientCharset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
         self = charset == .unreadable ? .utf8 : charset

@@ -2,7 +2,8 @@
 enum Keyword: String, CaseIterable {
     case after, aggregate, algorithm, all, alter, analyze, and, `as`, ascii, atomic, authid
     case backup, before, begin, benchmark, binary, binlog, body, byte
-    case cache, call, `case`, chain, change, character, charset, check, checksum, close, collate, comment, commit, concat, concurrent
+    case cache, call, `case`, chain, change, character, charset, check, checksum, close, collate, comment, commit,
+        concat, concurrent
     case condition, connection, cursor
     case currval
     case connectionID = "connection_id"
@@ -16,17 +17,21 @@ enum Keyword: String, CaseIterable {
     case isFreeLock = "is_free_lock", isUsedLock = "is_used_lock"
     case id, `if`, ignore, immediate, `in`, index, infile, insert, install, into, invoker, `is`, iterate
     case kill
-    case language, lastInsertID = "last_insert_id", lastval, leave, load, loadFile = "load_file", local, lock, logfile, logs, loop
+    case language, lastInsertID = "last_insert_id", lastval, leave, load, loadFile = "load_file", local, lock, logfile,
+        logs, loop
     case lowPriority = "low_priority"
     case master, mode, modifies
     case names, next, nextval, no, not, noWriteToBinlog = "no_write_to_binlog", null
     case of, off, offline, on, online, only, open, optimize, or, outfile
     case package, partition, partitions, password, precedes, precision, prepare, previous, procedure, purge
     case query
-    case raise, read, reads, recursive, relay, release, releaseAllLocks = "release_all_locks", releaseLock = "release_lock"
-    case rename, `repeat`, repair, replace, replica, replicas, reset, resignal, restrict, `return`, returns, revoke, role, rollback, row
+    case raise, read, reads, recursive, relay, release, releaseAllLocks = "release_all_locks", releaseLock =
+        "release_lock"
+    case rename, `repeat`, repair, replace, replica, replicas, reset, resignal, restrict, `return`, returns, revoke,
+        role, rollback, row
     case rowCount = "row_count"
-    case savepoint, schema, security, select, sequence, server, session, set, setval, share, show, shutdown, signal, signed, slave, slaves, sleep
+    case savepoint, schema, security, select, sequence, server, session, set, setval, share, show, shutdown, signal,
+        signed, slave, slaves, sleep
     case snapshot, soft
     case sqlCalcFoundRows = "sql_calc_found_rows"
     case soname, spatial, sql, sqlexception, sqlstate, sqlwarning, stage, start, statement, stop
@@ -37,7 +42,8 @@ enum Keyword: String, CaseIterable {
     case xa, xml, zerofill
 
     case curdate, curtime, localtime, localtimestamp, now, rand, returning
-    case currentDate = "current_date", currentTime = "current_time", currentTimestamp = "current_timestamp", unixTimestamp = "unix_timestamp"
+    case currentDate = "current_date", currentTime = "current_time", currentTimestamp = "current_timestamp",
+        unixTimestamp = "unix_timestamp"
     case utcDate = "utc_date", utcTime = "utc_time", utcTimestamp = "utc_timestamp"
 }
 

@@ -1,4 +1,5 @@
-/// Whether an unquoted identifier can contain the byte: a letter, digit, `_`, `$` or non-ASCII byte. Ignores charset-specific whitespace.
+/// Whether an unquoted identifier can contain the byte: a letter, digit, `_`, `$` or non-ASCII byte. Ignores
+/// charset-specific whitespace.
 @inline(__always)
 func isWordByte(_ byte: UInt8) -> Bool {
     (byte | 0x20) &- 0x61 < 26 || byte &- 0x30 < 10 || byte == 0x5F || byte == 0x24 || byte >= 0x80
@@ -49,8 +50,9 @@ extension Lexer {
     }
 }
 
-/// Returns false for characters that look like whitespace, punctuation or ASCII letters: C1 controls, Unicode spaces and punctuation, full-width
-/// forms. Also returns false beyond the Basic Multilingual Plane, because MariaDB rejects those characters in unquoted identifiers.
+/// Returns false for characters that look like whitespace, punctuation or ASCII letters: C1 controls, Unicode spaces
+/// and punctuation, full-width forms. Also returns false beyond the Basic Multilingual Plane, because MariaDB rejects
+/// those characters in unquoted identifiers.
 func isValidInIdentifier(_ scalar: UInt32) -> Bool {
     switch scalar {
     case 0x80...0xA0, 0xAD, 0x1680, 0x180E, 0x2000...0x206F, 0x2E00...0x2E7F, 0x3000...0x3004, 0x3008...0x3020: false
@@ -60,8 +62,9 @@ func isValidInIdentifier(_ scalar: UInt32) -> Bool {
 }
 
 extension UnsafeRawBufferPointer {
-    /// Returns the offset of the first byte from `start` on that equals `one`, `two` or `three`, or else `count`. `foreign` also matches non-ASCII.
-    /// Scans eight bytes at a time. Source: https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
+    /// Returns the offset of the first byte from `start` on that equals `one`, `two` or `three`, or else `count`.
+    /// `foreign` also matches non-ASCII. Scans eight bytes at a time. Source:
+    /// https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
     @inline(__always)
     func offset(from start: Int, of one: UInt8, _ two: UInt8, _ three: UInt8, foreign: Bool = false) -> Int {
         let ones = UInt64(0x0101_0101_0101_0101)
@@ -74,7 +77,9 @@ extension UnsafeRawBufferPointer {
         var offset = start
         while offset &+ 8 <= count {
             let word = loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            if holdsZero(word ^ first) | holdsZero(word ^ second) | holdsZero(word ^ third) | word & alien != 0 { break }
+            if holdsZero(word ^ first) | holdsZero(word ^ second) | holdsZero(word ^ third) | word & alien != 0 {
+                break
+            }
             offset &+= 8
         }
         while offset < count {

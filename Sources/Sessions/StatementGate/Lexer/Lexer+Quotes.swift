@@ -9,12 +9,20 @@ extension Lexer {
         try readQuoted(quote, as: .quotedName, into: &token)
     }
 
-    private mutating func readQuoted(_ quote: UInt8, as kind: Token.Kind, into token: inout Token) throws(ClassificationError.Reason) {
+    private mutating func readQuoted(_ quote: UInt8, as kind: Token.Kind, into token: inout Token)
+        throws(ClassificationError.Reason)
+    {
         let escapes = kind == .string && !mode.noBackslashEscapes
         position += 1
         let start = position
         while true {
-            position = text.offset(from: position, of: quote, escapes ? 0x5C : quote, kind == .quotedName ? 0 : quote, foreign: hasASCIITrailBytes)
+            position = text.offset(
+                from: position,
+                of: quote,
+                escapes ? 0x5C : quote,
+                kind == .quotedName ? 0 : quote,
+                foreign: hasASCIITrailBytes
+            )
             guard let byte = peek() else { break }
             // MariaDB abandons a quoted identifier at a NUL byte and resumes scanning after the quote.
             if byte == 0, kind == .quotedName { throw .nulByte }
@@ -25,7 +33,8 @@ extension Lexer {
                 position += 1
                 return
             }
-            position += byte == quote || (escapes && byte == 0x5C) || hasASCIITrailBytes && isAtDoubleByteCharacter ? 2 : 1
+            position +=
+                byte == quote || (escapes && byte == 0x5C) || hasASCIITrailBytes && isAtDoubleByteCharacter ? 2 : 1
         }
         position = min(position, text.count)
         throw .unterminatedQuote

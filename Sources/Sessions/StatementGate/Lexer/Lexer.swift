@@ -1,4 +1,5 @@
-/// Tokenizes SQL as MariaDB 10.11 does. `Lex_input_stream::lex_one_token` is the reference for every special case below.
+/// Tokenizes SQL as MariaDB 10.11 does. `Lex_input_stream::lex_one_token` is the reference for every special case
+/// below.
 ///
 /// The struct is small, so the parser copies it to look ahead.
 struct Lexer {
@@ -121,7 +122,8 @@ struct Lexer {
         _ = readExponent()
     }
 
-    /// Reads an exponent such as `e5` or `E-5`. The exponent ends with its digits, so `1e5INTO` is a number and a keyword.
+    /// Reads an exponent such as `e5` or `E-5`. The exponent ends with its digits, so `1e5INTO` is a number and a
+    /// keyword.
     private mutating func readExponent() -> Bool {
         guard let letter = peek(), letter | 0x20 == 0x65 else { return false }
         let signed = hasCharacter("+", at: 1) || hasCharacter("-", at: 1)
@@ -151,7 +153,11 @@ struct Lexer {
                 token.kind = .number
             } else {
                 readPunctuation(byte, into: &token)
-                if hasCharacter(".") { position += 1 } else { isNextWordIdentifier = peek().map(isIdentifierByte) ?? false }
+                if hasCharacter(".") {
+                    position += 1
+                } else {
+                    isNextWordIdentifier = peek().map(isIdentifierByte) ?? false
+                }
             }
         case ":":
             if hasCharacter("=", at: 1) {
@@ -186,7 +192,9 @@ struct Lexer {
         case 0x40:
             position += 1
             token.kind = .systemVariable
-            guard let following = peek(), isIdentifierByte(following) || following == 0x60 else { throw .strayCharacter }
+            guard let following = peek(), isIdentifierByte(following) || following == 0x60 else {
+                throw .strayCharacter
+            }
             return
         case 0x27:
             try readString(0x27, into: &token)
@@ -196,9 +204,12 @@ struct Lexer {
             try readQuotedName(0x60, into: &token)
         default:
             let start = position
-            // The server reads a variable name byte by byte. In gbk, big5 or sjis it could take a character's second byte for a quote, so refuse.
+            // The server reads a variable name byte by byte. In gbk, big5 or sjis it could take a character's second
+            // byte for a quote, so refuse.
             if hasASCIITrailBytes, let byte = peek(), byte >= 0x80 { throw .strayCharacter }
-            while let byte = peek(), isIdentifierByte(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes {
+            while let byte = peek(), isIdentifierByte(byte) || byte == 0x2E,
+                byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes
+            {
                 position += 1
             }
             token.range = start..<position

@@ -11,7 +11,8 @@ package struct LexicalMode: Hashable, Sendable {
     /// MariaDB's default: `"…"` is a string and a backslash escapes.
     package static let standard = LexicalMode(sqlMode: "")
 
-    /// Parses a comma-separated `@@sql_mode`, ignoring case. Combination modes such as ANSI are expanded, and unknown names are ignored.
+    /// Parses a comma-separated `@@sql_mode`, ignoring case. Combination modes such as ANSI are expanded, and unknown
+    /// names are ignored.
     package init(sqlMode: String, charset: ClientCharset = .utf8) {
         self.charset = charset
         let names = sqlMode.split(separator: ",").map { $0.filter { $0 != " " }.uppercased() }
@@ -36,5 +37,7 @@ package struct LexicalMode: Hashable, Sendable {
             }
     }
 
-    private static let impliesANSIQuotes: Set<String> = ["ANSI_QUOTES", "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB"]
+    private static let impliesANSIQuotes: Set<String> = [
+        "ANSI_QUOTES", "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB",
+    ]
 }

@@ -1,4 +1,5 @@
-/// Returns the end of the string, quoted name, word or single other byte that begins at `start`, in a statement that a server has printed.
+/// Returns the end of the string, quoted name, word or single other byte that begins at `start`, in a statement that a
+/// server has printed.
 ///
 /// A comment counts as tokens, because a server prints clauses in comments.
 package func endOfPrintedToken(at start: Int, in bytes: [UInt8]) -> Int {

@@ -43,7 +43,8 @@ struct TokenBuffer: Sendable {
 
     /// Returns the lowercase identifier at the index, quoted or not, or an empty string if there is none.
     func name(_ index: Int) -> String {
-        indices.contains(index) && elements[index].isName ? String(decoding: elements[index].content.map(lowercased), as: UTF8.self) : ""
+        indices.contains(index) && elements[index].isName
+            ? String(decoding: elements[index].content.map(lowercased), as: UTF8.self) : ""
     }
 
     /// Whether the tokens at the index are a call of a built-in function with this name.
@@ -58,17 +59,26 @@ struct TokenBuffer: Sendable {
     /// The indexes before the first semicolon.
     var firstStatement: Range<Int> { 0..<(elements.firstIndex { $0.isCharacter(";") } ?? elements.count) }
 
-    /// Removes the definitions, which evaluate nothing when they run. CREATE TABLE … SELECT stays. The end of a stored program is not known, so
-    /// the rest of the text goes with it.
+    /// Removes the definitions, which evaluate nothing when they run. CREATE TABLE … SELECT stays. The end of a stored
+    /// program is not known, so the rest of the text goes with it.
     mutating func removeDefinitions() {
         var kept: [BufferedToken] = []
         var start: Int = 0
         while start < elements.count {
             let end: Int = (elements[start...].firstIndex { $0.isCharacter(";") } ?? elements.count - 1) + 1
             let words: [String] = elements[start..<end].map(\.word)
-            let isDefinition: Bool = words[0] == "create" || words[0] == "alter", isTable: Bool = words.prefix(5).contains("table")
-            if isDefinition, !isTable, words.contains(where: ["procedure", "function", "trigger", "event", "package"].contains) { break }
-            if !isDefinition || isTable && words.contains("select") { kept += elements[start..<end] } else { kept.append(elements[end - 1]) }
+            let isDefinition: Bool = words[0] == "create" || words[0] == "alter",
+                isTable: Bool = words.prefix(5).contains("table")
+            if isDefinition, !isTable,
+                words.contains(where: ["procedure", "function", "trigger", "event", "package"].contains)
+            {
+                break
+            }
+            if !isDefinition || isTable && words.contains("select") {
+                kept += elements[start..<end]
+            } else {
+                kept.append(elements[end - 1])
+            }
             start = end
         }
         elements = kept
@@ -76,21 +86,33 @@ struct TokenBuffer: Sendable {
 
     mutating func append(_ token: Token, _ lexer: Lexer) {
         let hasContent = token.isName || token.kind == .string
-        let content = token.kind == .word || token.kind == .number ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []
+        let content =
+            token.kind == .word || token.kind == .number
+            ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []
         let word = token.kind == .word ? String(decoding: content.map(lowercased), as: UTF8.self) : ""
         let end = token.range.upperBound + (token.kind == .quotedName || token.kind == .string ? 1 : 0)
         elements.append(
             BufferedToken(
-                kind: token.kind, word: word, content: content, punctuationByte: token.kind == .punctuation ? token.byte : 0, endOffset: end))
+                kind: token.kind,
+                word: word,
+                content: content,
+                punctuationByte: token.kind == .punctuation ? token.byte : 0,
+                endOffset: end
+            )
+        )
     }
 
     /// Returns the lowercase word at the index, or an empty string if there is none.
     func word(_ index: Int) -> String { index < elements.count && index >= 0 ? elements[index].word : "" }
 
-    func isCharacter(_ index: Int, _ character: Unicode.Scalar) -> Bool { index < elements.count && elements[index].isCharacter(character) }
+    func isCharacter(_ index: Int, _ character: Unicode.Scalar) -> Bool {
+        index < elements.count && elements[index].isCharacter(character)
+    }
 
     /// Whether these words appear consecutively at the index.
-    func hasWords(_ wanted: String..., at index: Int) -> Bool { wanted.indices.allSatisfy { word(index + $0) == wanted[$0] } }
+    func hasWords(_ wanted: String..., at index: Int) -> Bool {
+        wanted.indices.allSatisfy { word(index + $0) == wanted[$0] }
+    }
 
     /// Returns the index after the parenthesis that closes the one at `index`, or the end of the range.
     func indexAfterParentheses(_ index: Int, in range: Range<Int>) -> Int {
@@ -135,7 +157,8 @@ struct TokenBuffer: Sendable {
         topLevelIndices(range).contains { wanted.contains(elements[$0].word) }
     }
 
-    /// Parses `name` or `database.name` at the index and returns it with the next index. Returns nil if there is no identifier.
+    /// Parses `name` or `database.name` at the index and returns it with the next index. Returns nil if there is no
+    /// identifier.
     func tableName(at index: Int) -> (database: [UInt8]?, table: [UInt8], next: Int)? {
         guard index < elements.count, elements[index].isName else { return nil }
         guard isCharacter(index + 1, "."), index + 2 < elements.count, elements[index + 2].isName else {
@@ -159,7 +182,9 @@ struct TokenBuffer: Sendable {
         range.compactMap { index in
             guard word(index) == "engine" else { return nil }
             let place = isCharacter(index + 1, "=") ? index + 2 : index + 1
-            guard place < range.upperBound, elements[place].isName || elements[place].kind == .string else { return nil }
+            guard place < range.upperBound, elements[place].isName || elements[place].kind == .string else {
+                return nil
+            }
             return String(decoding: elements[place].content.map(lowercased), as: UTF8.self)
         }
     }
@@ -170,7 +195,8 @@ struct TokenBuffer: Sendable {
     var hasCascade: Bool {
         indices.contains { index in
             guard word(index) == "on", word(index + 1) == "delete" || word(index + 1) == "update" else { return false }
-            return word(index + 2) == "cascade" || hasWords("set", "null", at: index + 2) || hasWords("set", "default", at: index + 2)
+            return word(index + 2) == "cascade" || hasWords("set", "null", at: index + 2)
+                || hasWords("set", "default", at: index + 2)
         }
     }
 
@@ -191,12 +217,15 @@ struct TokenBuffer: Sendable {
     }
 
     /// Nondeterministic functions that need no parentheses, some only in Oracle mode.
-    private static let nondeterministicWords: Set<String> = ["current_user", "current_role", "nextval", "currval", "sysdate"]
+    private static let nondeterministicWords: Set<String> = [
+        "current_user", "current_role", "nextval", "currval", "sysdate",
+    ]
 
     /// Whether the column is a generated column, `AS (expression)`, with a nondeterministic expression.
     func hasNondeterministicExpression(in column: Range<Int>) -> Bool {
         topLevelIndices(column).contains {
-            word($0) == "as" && isCharacter($0 + 1, "(") && isNondeterministic(in: $0 + 1..<indexAfterParentheses($0 + 1, in: column))
+            word($0) == "as" && isCharacter($0 + 1, "(")
+                && isNondeterministic(in: $0 + 1..<indexAfterParentheses($0 + 1, in: column))
         }
     }
 
@@ -204,7 +233,9 @@ struct TokenBuffer: Sendable {
         topLevelIndices(column).contains { place in
             guard word(place) == "default" else { return false }
             let end =
-                topLevelIndices(place + 1..<column.upperBound).first { Self.defaultTerminators.contains(word($0)) && $0 > place + 1 }
+                topLevelIndices(place + 1..<column.upperBound).first {
+                    Self.defaultTerminators.contains(word($0)) && $0 > place + 1
+                }
                 ?? column.upperBound
             return isNondeterministic(in: place + 1..<end)
         }
@@ -212,7 +243,8 @@ struct TokenBuffer: Sendable {
 
     /// The keywords that end a DEFAULT expression.
     private static let defaultTerminators: Set<String> = [
-        "comment", "references", "after", "first", "check", "not", "null", "on", "collate", "auto_increment", "primary", "unique", "key", "invisible",
-        "compressed", "with", "without", "column_format", "storage", "as", "generated", "constraint",
+        "comment", "references", "after", "first", "check", "not", "null", "on", "collate", "auto_increment", "primary",
+        "unique", "key", "invisible", "compressed", "with", "without", "column_format", "storage", "as", "generated",
+        "constraint",
     ]
 }

@@ -1,6 +1,7 @@
 /// The effects of a SQL text, as determined from its syntax alone.
 package struct Classification: Sendable, Equatable {
-    /// The classes of everything in the text, including nested statements, routine bodies, dynamic SQL and functions with side effects.
+    /// The classes of everything in the text, including nested statements, routine bodies, dynamic SQL and functions
+    /// with side effects.
     package var classes: StatementClasses = []
     package var sessionFacts: SessionFacts = []
     /// The last transaction control statement in the text.
@@ -20,8 +21,8 @@ package struct Classification: Sendable, Equatable {
     /// Whether the text runs a compound statement, such as BEGIN NOT ATOMIC … END.
     package internal(set) var hasCompoundStatement: Bool = false
 
-    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run with
-    /// elevated privileges.
+    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only
+    /// such a text may run with elevated privileges.
     package internal(set) var adminScope: AdminScope?
 
     /// For a DROP TABLE, the byte range from the first table name to the end of the text.
@@ -31,9 +32,12 @@ package struct Classification: Sendable, Equatable {
     }
 
     /// The byte range of the table names if the text is a single DROP TABLE, which may refer to temporary tables.
-    package var droppedTablesRange: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropTargetRange : nil }
+    package var droppedTablesRange: Range<Int>? {
+        statementCount == 1 && classes == StatementClasses(.drop) ? dropTargetRange : nil
+    }
 
-    /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is not a number.
+    /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is
+    /// not a number.
     var killArgumentRange: Range<Int>? {
         get { details.isEmpty ? nil : details.values.killArgumentRange }
         _modify { yield &details.values.killArgumentRange }
@@ -41,9 +45,11 @@ package struct Classification: Sendable, Equatable {
 
     package var isKill: Bool { killArgumentRange != nil }
 
-    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number is a client connection ID of the
-    /// node, not of the database.
-    package var killTargetRange: Range<Int>? { adminScope == .connections && statementCount == 1 ? killArgumentRange : nil }
+    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number is a
+    /// client connection ID of the node, not of the database.
+    package var killTargetRange: Range<Int>? {
+        adminScope == .connections && statementCount == 1 ? killArgumentRange : nil
+    }
 
     /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
     var loadsClientFile = false
@@ -75,7 +81,8 @@ package struct Classification: Sendable, Equatable {
         case accounts
     }
 
-    /// The location of dynamic SQL whose text is not a literal. Nil in stored programs, compound statements and multi-statement texts.
+    /// The location of dynamic SQL whose text is not a literal. Nil in stored programs, compound statements and
+    /// multi-statement texts.
     package internal(set) var dynamicText: DynamicText? {
         get { details.isEmpty ? nil : details.values.dynamicText }
         _modify { yield &details.values.dynamicText }
@@ -103,13 +110,15 @@ package struct Classification: Sendable, Equatable {
         package let expressionRange: Range<Int>
     }
 
-    /// The offsets of variable names assigned as `@@name`. The server's session tracking reports `@@SESSION.name` assignments, but not these.
+    /// The offsets of variable names assigned as `@@name`. The server's session tracking reports `@@SESSION.name`
+    /// assignments, but not these.
     var unscopedVariableOffsets: [Int] {
         get { details.isEmpty ? [] : details.values.unscopedVariableOffsets }
         _modify { yield &details.values.unscopedVariableOffsets }
     }
 
-    /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
+    /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil
+    /// if there are none.
     package func withExplicitSessionScope(_ sql: [UInt8]) -> [UInt8]? {
         guard !unscopedVariableOffsets.isEmpty else { return nil }
         var sql = sql
@@ -124,15 +133,19 @@ package struct Classification: Sendable, Equatable {
     }
     package var refersToEndpoints: Bool { !endpointReferences.isEmpty }
 
-    /// The offset of the semicolon between the only statement and a comment. A server that allows several statements answers that comment too.
+    /// The offset of the semicolon between the only statement and a comment. A server that allows several statements
+    /// answers that comment too.
     package internal(set) var semicolonBeforeComment: Int? {
         get { details.isEmpty ? nil : details.values.semicolonBeforeComment }
         _modify { yield &details.values.semicolonBeforeComment }
     }
 
-    /// Whether the text has an unscoped variable, a definer, a reference to an endpoint or a comment after its semicolon.
+    /// Whether the text has an unscoped variable, a definer, a reference to an endpoint or a comment after its
+    /// semicolon.
     package var mayNeedRewriting: Bool {
-        namesDefiner || !details.isEmpty && (!unscopedVariableOffsets.isEmpty || refersToEndpoints || semicolonBeforeComment != nil)
+        namesDefiner
+            || !details.isEmpty
+                && (!unscopedVariableOffsets.isEmpty || refersToEndpoints || semicolonBeforeComment != nil)
     }
 
     /// Whether the determinism analysis has found anything to refuse, check or rewrite.
@@ -150,7 +163,8 @@ package struct Classification: Sendable, Equatable {
     }
     /// Whether the text may create, alter or drop an event.
     package internal(set) var changesEvents = false
-    /// Whether the text is a SHOW or an EXPLAIN, or names `information_schema` or a binlog variable. See `MetadataTopics`.
+    /// Whether the text is a SHOW or an EXPLAIN, or names `information_schema` or a binlog variable. See
+    /// `MetadataTopics`.
     package internal(set) var readsMetadata = false
     /// Whether the text has a DEFINER clause.
     package internal(set) var namesDefiner = false
@@ -164,7 +178,9 @@ package struct Classification: Sendable, Equatable {
     package func replacingRootDefiner(_ sql: [UInt8]) -> [UInt8]? {
         guard !rootDefinerRanges.isEmpty else { return nil }
         var sql = sql
-        for range in Set(rootDefinerRanges).sorted(by: { $0.lowerBound > $1.lowerBound }) { sql.replaceSubrange(range, with: " CURRENT_USER ".utf8) }
+        for range in Set(rootDefinerRanges).sorted(by: { $0.lowerBound > $1.lowerBound }) {
+            sql.replaceSubrange(range, with: " CURRENT_USER ".utf8)
+        }
         return sql
     }
 
@@ -181,7 +197,8 @@ package struct Classification: Sendable, Equatable {
         _modify { yield &details.values.determinism }
     }
 
-    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same hash.
+    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same
+    /// hash.
     package internal(set) var shapeHash: UInt64 = 0xcbf2_9ce4_8422_2325
 
     private var details: DetailsBox = DetailsBox()
@@ -189,15 +206,20 @@ package struct Classification: Sendable, Equatable {
     package init() {}
 
     /// Whether the text is a single read that neither changes nor depends on session state.
-    package var isPlainRead: Bool { classes == StatementClasses(.read) && sessionFacts.isEmpty && statementCount == 1 && transactionVerb == nil }
+    package var isPlainRead: Bool {
+        classes == StatementClasses(.read) && sessionFacts.isEmpty && statementCount == 1 && transactionVerb == nil
+    }
 
-    /// Whether the text only reads, so that a second run leaves nothing that the first would not. A view can still hide a write in it.
+    /// Whether the text only reads, so that a second run leaves nothing that the first would not. A view can still hide
+    /// a write in it.
     package var isRepeatableRead: Bool {
         let facts: SessionFacts = [
             .readsUserVariable, .readsDiagnostics, .readsLastInsertID, .readsLastSequenceValue, .readsNamedLocks,
-            .setsForStatement, .countsFoundRows, .callsSleepOrBenchmark, .listsVariables, .listsProcesses, .readsConnectionID,
+            .setsForStatement, .countsFoundRows, .callsSleepOrBenchmark, .listsVariables, .listsProcesses,
+            .readsConnectionID,
         ]
-        return classes == StatementClasses(.read) && sessionFacts.isSubset(of: facts) && transactionVerb == nil && !hasCompoundStatement
+        return classes == StatementClasses(.read) && sessionFacts.isSubset(of: facts) && transactionVerb == nil
+            && !hasCompoundStatement
     }
 
     /// The highest-ranked class in the text.

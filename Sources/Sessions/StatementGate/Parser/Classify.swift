@@ -7,7 +7,10 @@
 ///   - prepared: the session's prepared statements, used to classify EXECUTE.
 ///   - isSingle: whether a second statement is an error, at which the parser stops.
 package func classify(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, isSingle: Bool = false
+    _ sql: UnsafeRawBufferPointer,
+    mode: LexicalMode,
+    prepared: PreparedStatements,
+    isSingle: Bool = false
 ) -> Result<Classification, ClassificationError> {
     do throws(ClassificationError.Reason) {
         return .success(try classifyRequest(sql, mode: mode, prepared: prepared, isSingle: isSingle))
@@ -25,22 +28,34 @@ private let commentVersionsMax = 8
 struct VersionCommentPass {
     /// The assumed server version. If nil, every version comment is executed.
     let assumedVersion: Int?
-    /// The versions in the request's comments that some server may skip. It is nil if no other pass follows, so that any version will do.
+    /// The versions in the request's comments that some server may skip. It is nil if no other pass follows, so that
+    /// any version will do.
     let commentVersions: [Int]?
 }
 
 private func classifyRequest(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, isSingle: Bool
+    _ sql: UnsafeRawBufferPointer,
+    mode: LexicalMode,
+    prepared: PreparedStatements,
+    isSingle: Bool
 ) throws(ClassificationError.Reason) -> Classification {
     let named = try ambiguousVersions(in: sql)
     var joined: Classification?
     for assumed in named.isEmpty ? [nil] : [nil, VersionComment.oldestServerVersion] + named.map(Optional.some) {
         let reading = VersionCommentPass(assumedVersion: assumed, commentVersions: named)
         do throws(ClassificationError.Reason) {
-            let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0, isSingle: isSingle)
+            let read = try classifyText(
+                sql,
+                mode: mode,
+                prepared: prepared,
+                reading: reading,
+                depth: 0,
+                isSingle: isSingle
+            )
             if let others = joined { joined = try mergePasses(others, read) } else { joined = read }
         } catch {
-            // If this server version skips the whole text as a comment, the pass contributes nothing, which is not an error.
+            // If this server version skips the whole text as a comment, the pass contributes nothing, which is not an
+            // error.
             if error != .empty { throw error }
         }
     }
@@ -50,14 +65,22 @@ private func classifyRequest(
 
 /// Classifies the text of dynamic SQL for the server version that the enclosing pass assumes.
 func classifyDynamic(
-    _ text: [UInt8], mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int
+    _ text: [UInt8],
+    mode: LexicalMode,
+    prepared: PreparedStatements,
+    reading: VersionCommentPass,
+    depth: Int
 ) throws(ClassificationError.Reason) -> Classification {
     guard depth <= dynamicSQLDepthMax else { throw .tooDeep }
     var outcome: Result<Classification, ClassificationError.Reason> = .failure(.empty)
     text.withUnsafeBytes { bytes in
         do throws(ClassificationError.Reason) {
-            if let known = reading.commentVersions, try !ambiguousVersions(in: bytes).allSatisfy(known.contains) { throw .versionDependent }
-            outcome = .success(try classifyText(bytes, mode: mode, prepared: prepared, reading: reading, depth: depth, isSingle: false))
+            if let known = reading.commentVersions, try !ambiguousVersions(in: bytes).allSatisfy(known.contains) {
+                throw .versionDependent
+            }
+            outcome = .success(
+                try classifyText(bytes, mode: mode, prepared: prepared, reading: reading, depth: depth, isSingle: false)
+            )
         } catch {
             outcome = .failure(error)
         }
@@ -66,15 +89,24 @@ func classifyDynamic(
 }
 
 private func classifyText(
-    _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int, isSingle: Bool
+    _ sql: UnsafeRawBufferPointer,
+    mode: LexicalMode,
+    prepared: PreparedStatements,
+    reading: VersionCommentPass,
+    depth: Int,
+    isSingle: Bool
 ) throws(ClassificationError.Reason) -> Classification {
     let lexer = Lexer(sql, mode: mode, assumedVersion: reading.assumedVersion)
     var parser = StatementParser(lexer: lexer, prepared: prepared, reading: reading, depth: depth)
     return try parser.parseText(isSingle: isSingle)
 }
 
-private func mergePasses(_ one: Classification, _ other: Classification) throws(ClassificationError.Reason) -> Classification {
-    guard one.transactionVerb == other.transactionVerb, one.database == other.database, one.preparations == other.preparations else {
+private func mergePasses(_ one: Classification, _ other: Classification) throws(ClassificationError.Reason)
+    -> Classification
+{
+    guard one.transactionVerb == other.transactionVerb, one.database == other.database,
+        one.preparations == other.preparations
+    else {
         throw .versionDependent
     }
     var joined = one
@@ -86,7 +118,9 @@ private func mergePasses(_ one: Classification, _ other: Classification) throws(
     if one.dynamicStatement != other.dynamicStatement { joined.dynamicStatement = nil }
     if one.dynamicSequences != other.dynamicSequences { joined.dynamicSequences = nil }
     joined.determinism.formUnion(other.determinism)
-    if one.determinism.engineInsertionOffset != other.determinism.engineInsertionOffset { joined.determinism.engineInsertionOffset = nil }
+    if one.determinism.engineInsertionOffset != other.determinism.engineInsertionOffset {
+        joined.determinism.engineInsertionOffset = nil
+    }
     joined.unscopedVariableOffsets += other.unscopedVariableOffsets
     joined.endpointReferences += other.endpointReferences
     joined.readsMetadata = one.readsMetadata || other.readsMetadata
@@ -98,7 +132,8 @@ private func mergePasses(_ one: Classification, _ other: Classification) throws(
     return joined
 }
 
-/// Returns the versions of the comments that some server may skip. A match inside a string counts too, which only costs an extra parsing pass.
+/// Returns the versions of the comments that some server may skip. A match inside a string counts too, which only costs
+/// an extra parsing pass.
 private func ambiguousVersions(in sql: UnsafeRawBufferPointer) throws(ClassificationError.Reason) -> [Int] {
     var versions: [Int] = []
     var index = 0

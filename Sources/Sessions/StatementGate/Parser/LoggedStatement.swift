@@ -40,10 +40,13 @@ package struct LoggedStatement: Sendable {
 
     private static let definitionVerbs: Set<String> = ["create", "alter", "drop", "rename", "truncate"]
     private static let objectTypes: Set<String> = [
-        "database", "schema", "table", "index", "sequence", "view", "trigger", "procedure", "function", "package", "event", "server",
+        "database", "schema", "table", "index", "sequence", "view", "trigger", "procedure", "function", "package",
+        "event", "server",
     ]
     private static let partitionMaintenanceVerbs: Set<String> = ["analyze", "optimize", "repair", "check"]
-    private static let wordsBeforeWrittenTable: Set<String> = ["low_priority", "high_priority", "delayed", "quick", "ignore", "into", "from"]
+    private static let wordsBeforeWrittenTable: Set<String> = [
+        "low_priority", "high_priority", "delayed", "quick", "ignore", "into", "from",
+    ]
 
     private var tokens: TokenBuffer = TokenBuffer()
     /// The index of the verb, which follows any SET STATEMENT … FOR.
@@ -70,15 +73,24 @@ package struct LoggedStatement: Sendable {
     package var verb: String { tokens.word(start) }
 
     /// The first two words, which name the kind of statement and reveal no value.
-    package var summary: String { [verb, tokens.word(start + 1)].filter { !$0.isEmpty }.joined(separator: " ").uppercased() }
+    package var summary: String {
+        [verb, tokens.word(start + 1)].filter { !$0.isEmpty }.joined(separator: " ").uppercased()
+    }
 
     /// For DDL, the verb with the type and the name of the object, and otherwise the `summary`. It reveals no value.
     package var title: String {
         guard kind == .definition else { return summary }
-        let typeIndex: Int? = tokens.topLevelIndices(start..<tokens.elements.count).first { Self.objectTypes.contains(tokens.word($0)) }
-        let words: [String?] = [verb, tokens.hasWords("or", "replace", at: start + 1) ? "or replace" : nil, typeIndex.map { tokens.word($0) }]
+        let typeIndex: Int? = tokens.topLevelIndices(start..<tokens.elements.count).first {
+            Self.objectTypes.contains(tokens.word($0))
+        }
+        let words: [String?] = [
+            verb, tokens.hasWords("or", "replace", at: start + 1) ? "or replace" : nil,
+            typeIndex.map { tokens.word($0) },
+        ]
         let named: [Object] = objects.isEmpty ? typeIndex.map { tables(from: $0 + 1) } ?? [] : objects
-        let name: String? = named.first.map { [$0.database, $0.table ?? ""].filter { !$0.isEmpty }.joined(separator: ".") }
+        let name: String? = named.first.map {
+            [$0.database, $0.table ?? ""].filter { !$0.isEmpty }.joined(separator: ".")
+        }
         return (words.map { $0?.uppercased() } + [name]).compactMap(\.self).joined(separator: " ")
     }
 
@@ -123,25 +135,34 @@ package struct LoggedStatement: Sendable {
         for index in indices where index > objectIndex + 1 && !tokens.isCharacter(index - 1, ".") {
             let word: String = tokens.word(index)
             let next: String = tokens.word(index + 1)
-            if ["truncate", "drop", "exchange"].contains(word), next == "partition" { effect.verbs.insert(word, at: 0) }
+            if ["truncate", "drop", "exchange"].contains(word), next == "partition" {
+                effect.verbs.insert(word, at: 0)
+            }
             if word == "table" { effect.objects += tables(from: index + 1).prefix(1) }
             guard word == "rename", !["column", "index", "key"].contains(next) else { continue }
             effect.verbs.append(word)
-            effect.objects += tables(from: index + (next == "to" || next == "as" || tokens.isCharacter(index + 1, "=") ? 2 : 1)).prefix(1)
+            effect.objects += tables(
+                from: index + (next == "to" || next == "as" || tokens.isCharacter(index + 1, "=") ? 2 : 1)
+            ).prefix(1)
         }
         return effect
     }
 
-    /// The tables, routines, triggers or databases that have another definition after the statement. It is nil if there are none, and has
-    /// no objects if they are not known.
+    /// The tables, routines, triggers or databases that have another definition after the statement. It is nil if there
+    /// are none, and has no objects if they are not known.
     package var definedObjects: (type: ObjectType, objects: [Object])? {
         guard kind == .definition, verb != "truncate" else { return nil }
         let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
-        guard let type = indices.first(where: { Self.objectTypes.contains(tokens.word($0)) || tokens.word($0) == "tables" }) else {
+        guard
+            let type = indices.first(where: {
+                Self.objectTypes.contains(tokens.word($0)) || tokens.word($0) == "tables"
+            })
+        else {
             return (.table, [])
         }
         let named: [Object] = tables(from: type + (tokens.hasWords("package", "body", at: type) ? 2 : 1))
-        let onTable: [Object] = indices.first { $0 > type && tokens.word($0) == "on" }.map { tables(from: $0 + 1) } ?? []
+        let onTable: [Object] =
+            indices.first { $0 > type && tokens.word($0) == "on" }.map { tables(from: $0 + 1) } ?? []
         switch tokens.word(type) {
         case "event", "server": return nil
         case "procedure", "function", "package": return (.routine, named)
@@ -149,7 +170,11 @@ package struct LoggedStatement: Sendable {
         case "index": return (.table, onTable)
         case "trigger" where verb == "drop": return (.trigger, named)
         // A trigger is in the database of its table, and either name may be the qualified one.
-        case "trigger": return (.table, onTable.flatMap { table in [table] + named.map { Object(database: $0.database, table: table.table) } })
+        case "trigger":
+            return (
+                .table,
+                onTable.flatMap { table in [table] + named.map { Object(database: $0.database, table: table.table) } }
+            )
         case "database", "schema":
             if mentions(where: { $0 == "upgrade" }), verb == "alter" { return (.database, []) }
             return effect.verbs.contains("drop") ? (.database, objects) : nil
@@ -160,15 +185,19 @@ package struct LoggedStatement: Sendable {
     /// The names that an event has before and after the statement. It is nil unless the statement defines an event.
     package var eventNames: [Object]? {
         let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
-        guard kind == .definition, let type = indices.first(where: { Self.objectTypes.contains(tokens.word($0)) }), tokens.word(type) == "event"
+        guard kind == .definition, let type = indices.first(where: { Self.objectTypes.contains(tokens.word($0)) }),
+            tokens.word(type) == "event"
         else { return nil }
-        let renaming: Int? = indices.prefix { tokens.word($0) != "do" }.first { tokens.hasWords("rename", "to", at: $0) }
+        let renaming: Int? = indices.prefix { tokens.word($0) != "do" }.first {
+            tokens.hasWords("rename", "to", at: $0)
+        }
         return tables(from: type + 1) + (renaming.map { tables(from: $0 + 2) } ?? [])
     }
 
     /// Whether DDL may make a sequence out of something else. `SEQUENCE=1` is also an option of a table.
     package var mayCreateSequence: Bool {
-        verb != "drop" && tokens.topLevelIndices(start..<tokens.elements.count).contains { tokens.word($0) == "sequence" }
+        verb != "drop"
+            && tokens.topLevelIndices(start..<tokens.elements.count).contains { tokens.word($0) == "sequence" }
     }
 
     /// Reads a list of tables, which IF EXISTS or IF NOT EXISTS may precede.
@@ -178,7 +207,9 @@ package struct LoggedStatement: Sendable {
         var objects: [Object] = []
         // `.t` is a table of the default database.
         while let name = tokens.tableName(at: tokens.isCharacter(index, ".") ? index + 1 : index) {
-            objects.append(Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)))
+            objects.append(
+                Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table))
+            )
             index = name.next + (["wait": 2, "nowait": 1][tokens.word(name.next)] ?? 0)
             guard tokens.isCharacter(index, ",") || tokens.word(index) == "to" else { break }
             index += 1
@@ -196,15 +227,20 @@ package struct LoggedStatement: Sendable {
             switch verb {
             case "insert", "replace": true
             case "update": next == "set"
-            case "delete": tokens.word(index - 1) == "from" && (name.next == tokens.elements.count || ["where", "order", "limit"].contains(next))
+            case "delete":
+                tokens.word(index - 1) == "from"
+                    && (name.next == tokens.elements.count || ["where", "order", "limit"].contains(next))
             default: false
             }
-        return isSingle ? Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)) : nil
+        return isSingle
+            ? Object(database: name.database.map(Self.text) ?? defaultDatabase, table: Self.text(name.table)) : nil
     }
 
     /// Whether any word, quoted name or string satisfies the condition, which receives it in lower case.
     package func mentions(where condition: (String) -> Bool) -> Bool {
-        tokens.elements.contains { ($0.isName || $0.kind == .string) && condition(Self.text($0.content.map(lowercased))) }
+        tokens.elements.contains {
+            ($0.isName || $0.kind == .string) && condition(Self.text($0.content.map(lowercased)))
+        }
     }
 
     /// The index of the word that names the type of the object, such as TABLE.
@@ -219,7 +255,9 @@ package struct LoggedStatement: Sendable {
     private var maintainsPartition: Bool {
         guard verb == "alter", tokens.word(objectIndex) == "table" else { return false }
         let name: Int = objectIndex + (tokens.hasWords("if", "exists", at: objectIndex + 1) ? 3 : 1)
-        guard var index = tokens.tableName(at: tokens.isCharacter(name, ".") ? name + 1 : name)?.next else { return false }
+        guard var index = tokens.tableName(at: tokens.isCharacter(name, ".") ? name + 1 : name)?.next else {
+            return false
+        }
         index += ["wait": 2, "nowait": 1][tokens.word(index)] ?? 0
         return Self.partitionMaintenanceVerbs.contains(tokens.word(index)) && tokens.word(index + 1) == "partition"
     }

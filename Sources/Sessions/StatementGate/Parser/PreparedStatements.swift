@@ -1,6 +1,8 @@
-/// A session's prepared statements, stored so that EXECUTE can be classified. As in MariaDB, names are compared ignoring ASCII case.
+/// A session's prepared statements, stored so that EXECUTE can be classified. As in MariaDB, names are compared
+/// ignoring ASCII case.
 package struct PreparedStatements: Sendable, Equatable {
-    /// The maximum number of stored names. An EXECUTE of a name beyond this limit is classified as unknown dynamic SQL (`opaque`).
+    /// The maximum number of stored names. An EXECUTE of a name beyond this limit is classified as unknown dynamic SQL
+    /// (`opaque`).
     package static let countMax = 1024
 
     private var statements: [[UInt8]: Classification] = [:]
@@ -19,16 +21,23 @@ package struct PreparedStatements: Sendable, Equatable {
         for preparation in classification.preparations { apply(preparation) }
     }
 
-    /// Forgets the names that a failed compound statement may or may not have prepared again. Their EXECUTE then counts as unknown dynamic SQL.
+    /// Forgets the names that a failed compound statement may or may not have prepared again. Their EXECUTE then counts
+    /// as unknown dynamic SQL.
     package mutating func recordFailure(_ classification: Classification) {
         // A failed PREPARE has deallocated the name.
-        for preparation in classification.preparations { statements[Self.key(preparation.name)]?.dynamicStatement = nil }
+        for preparation in classification.preparations {
+            statements[Self.key(preparation.name)]?.dynamicStatement = nil
+        }
         guard classification.hasCompoundStatement else { return }
-        for preparation in classification.preparations where preparation.statement != nil { statements[Self.key(preparation.name)] = nil }
+        for preparation in classification.preparations where preparation.statement != nil {
+            statements[Self.key(preparation.name)] = nil
+        }
     }
 
     /// The routine may have prepared another text under any name.
-    package mutating func routineWasCalled() { for name in Array(statements.keys) { statements[name]?.dynamicStatement = nil } }
+    package mutating func routineWasCalled() {
+        for name in Array(statements.keys) { statements[name]?.dynamicStatement = nil }
+    }
 
     mutating func apply(_ preparation: Classification.Preparation) {
         let key = Self.key(preparation.name)

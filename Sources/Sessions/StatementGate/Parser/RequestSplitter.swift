@@ -1,7 +1,7 @@
 /// Cuts a request into its statements, one at a time, because each statement may change how the server reads the next.
 ///
-/// It cuts only where the server would begin another statement. If it is not sure, it returns the whole rest as the last statement. The gate
-/// refuses that unless it is one statement, so a doubt ends the request with an error.
+/// It cuts only where the server would begin another statement. If it is not sure, it returns the whole rest as the
+/// last statement. The gate refuses that unless it is one statement, so a doubt ends the request with an error.
 package struct RequestSplitter {
     private static let semicolon: UInt8 = UInt8(ascii: ";")
 
@@ -26,7 +26,8 @@ package struct RequestSplitter {
     /// Whether `nextStatement` would leave a rest.
     package func hasSeveralStatements(mode: LexicalMode) -> Bool { nextSeparator(mode) != nil }
 
-    /// Returns the next statement without its semicolon. A comment after the last semicolon is a statement, as it is for the server.
+    /// Returns the next statement without its semicolon. A comment after the last semicolon is a statement, as it is
+    /// for the server.
     ///
     /// - Parameter mode: the session's mode after the previous statement.
     package mutating func nextStatement(mode: LexicalMode) -> [UInt8] {
@@ -41,7 +42,12 @@ package struct RequestSplitter {
         let length: Int? = text[rest].withUnsafeBytes { bytes in
             let lexer: Lexer = Lexer(bytes, mode: mode, assumedVersion: serverVersion)
             let pass: VersionCommentPass = VersionCommentPass(assumedVersion: serverVersion, commentVersions: nil)
-            var parser: StatementParser = StatementParser(lexer: lexer, prepared: PreparedStatements(), reading: pass, depth: 0)
+            var parser: StatementParser = StatementParser(
+                lexer: lexer,
+                prepared: PreparedStatements(),
+                reading: pass,
+                depth: 0
+            )
             return try? parser.parseToSeparator()
         }
         guard let length else { return nil }
@@ -54,7 +60,9 @@ package struct RequestSplitter {
         rest = (text[rest].firstIndex { !Self.isBlank($0, mode) } ?? rest.upperBound)..<rest.upperBound
     }
 
-    private static func isBlank(_ byte: UInt8, _ mode: LexicalMode) -> Bool { isWhitespace(byte) || byte == mode.charset.extraWhitespaceByte }
+    private static func isBlank(_ byte: UInt8, _ mode: LexicalMode) -> Bool {
+        isWhitespace(byte) || byte == mode.charset.extraWhitespaceByte
+    }
 
     static func number(ofVersion version: String) -> Int {
         let parts: [Int] = version.prefix { $0 != "-" }.split(separator: ".").compactMap { UInt8($0).map(Int.init) }

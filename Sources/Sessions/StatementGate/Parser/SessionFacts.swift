@@ -1,4 +1,5 @@
-/// The session state that a statement changes or depends on. These facts decide whether a session can move to another connection.
+/// The session state that a statement changes or depends on. These facts decide whether a session can move to another
+/// connection.
 @usableFromInline package struct SessionFacts: OptionSet, Hashable, Sendable {
     @usableFromInline package let rawValue: UInt64
 
@@ -20,7 +21,8 @@
     package static let unlocksTables = SessionFacts(rawValue: 1 << 9)
     /// GET_LOCK(), RELEASE_LOCK(), RELEASE_ALL_LOCKS()
     package static let advisoryLock = SessionFacts(rawValue: 1 << 10)
-    /// Reads the previous statement's diagnostics: SHOW WARNINGS, FOUND_ROWS(), ROW_COUNT(), @@warning_count, GET DIAGNOSTICS, …
+    /// Reads the previous statement's diagnostics: SHOW WARNINGS, FOUND_ROWS(), ROW_COUNT(), @@warning_count, GET
+    /// DIAGNOSTICS, …
     package static let readsDiagnostics = SessionFacts(rawValue: 1 << 11)
     /// LAST_INSERT_ID(), @@last_insert_id, @@identity
     package static let readsLastInsertID = SessionFacts(rawValue: 1 << 12)
@@ -35,7 +37,8 @@
     package static let setsSQLMode = SessionFacts(rawValue: 1 << 17)
     /// SET [SESSION] TRANSACTION READ WRITE
     package static let setsReadWriteMode = SessionFacts(rawValue: 1 << 18)
-    /// Changes the current account: SET PASSWORD or SET DEFAULT ROLE without FOR, or a statement that names CURRENT_USER.
+    /// Changes the current account: SET PASSWORD or SET DEFAULT ROLE without FOR, or a statement that names
+    /// CURRENT_USER.
     package static let changesOwnAccount = SessionFacts(rawValue: 1 << 19)
     /// SET STATEMENT … FOR, which restores the variables after the statement.
     package static let setsForStatement = SessionFacts(rawValue: 1 << 20)
@@ -59,9 +62,11 @@
     package static let callsSleepOrBenchmark = SessionFacts(rawValue: 1 << 31)
     /// CONNECTION_ID(), whose result the client may use later.
     package static let readsConnectionID = SessionFacts(rawValue: 1 << 32)
-    /// The result may list server variables: SHOW VARIABLES, information_schema's variable tables, or `@@socket` and the like in dynamic SQL.
+    /// The result may list server variables: SHOW VARIABLES, information_schema's variable tables, or `@@socket` and
+    /// the like in dynamic SQL.
     package static let listsVariables = SessionFacts(rawValue: 1 << 33)
-    /// DDL on an unqualified table name that matches a system table's. It is refused if the current database is `mysql`.
+    /// DDL on an unqualified table name that matches a system table's. It is refused if the current database is
+    /// `mysql`.
     package static let mayChangeSystemTable = SessionFacts(rawValue: 1 << 34)
     /// DDL on a system table of the `mysql` database.
     package static let changesSystemTable = SessionFacts(rawValue: 1 << 35)

@@ -29,7 +29,8 @@ extension StatementParser {
         result.sessionFacts = facts.union(.implicitlyCommits)
     }
 
-    /// Looks ahead to the end of the statement for references to the node's own accounts (`ddbnode_…`) and to the session's account.
+    /// Looks ahead to the end of the statement for references to the node's own accounts (`ddbnode_…`) and to the
+    /// session's account.
     mutating func detectAccountReferences(ownUnlessNamed: Bool) throws(ClassificationError.Reason) {
         var ahead = self
         var isOwn = ownUnlessNamed

@@ -1,4 +1,5 @@
-/// Parses compound statements. A "body" is the content of a compound statement or stored program; all its statements count in the classification.
+/// Parses compound statements. A "body" is the content of a compound statement or stored program; all its statements
+/// count in the classification.
 extension StatementParser {
     /// Parses a top-level compound statement, such as BEGIN NOT ATOMIC … END.
     mutating func parseCompoundStatement() throws(ClassificationError.Reason) {
@@ -12,8 +13,11 @@ extension StatementParser {
         try withBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseBodyStatement() }
     }
 
-    /// Runs `read` with `isInBody` set. The statements of a compound statement or stored program may execute in any order or not at all.
-    mutating func withBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
+    /// Runs `read` with `isInBody` set. The statements of a compound statement or stored program may execute in any
+    /// order or not at all.
+    mutating func withBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void)
+        throws(ClassificationError.Reason)
+    {
         let wasInBody = isInBody
         let textsBefore = dynamicLiteralsSeen
         let modeBefore = result.sessionFacts.contains(.setsSQLMode)
@@ -21,7 +25,8 @@ extension StatementParser {
         isInBody = true
         dynamicLiteralsSeen = (false, false)
         try read(&self)
-        // If the body changes sql_mode or the character set, its dynamic SQL may be parsed under either setting, so treat it as unknown SQL.
+        // If the body changes sql_mode or the character set, its dynamic SQL may be parsed under either setting, so
+        // treat it as unknown SQL.
         if dynamicLiteralsSeen.any && result.sessionFacts.contains(.setsSQLMode)
             || dynamicLiteralsSeen.foreign && result.sessionFacts.contains(.setsCharset)
         {
@@ -31,11 +36,15 @@ extension StatementParser {
         if !modeBefore { result.sessionFacts.remove(.setsSQLMode) }
         explicitSQLMode = givenBefore
         isInBody = wasInBody
-        dynamicLiteralsSeen = (dynamicLiteralsSeen.any || textsBefore.any, dynamicLiteralsSeen.foreign || textsBefore.foreign)
+        dynamicLiteralsSeen = (
+            dynamicLiteralsSeen.any || textsBefore.any, dynamicLiteralsSeen.foreign || textsBefore.foreign
+        )
     }
 
     /// Runs `body` one nesting level deeper. Throws if that exceeds `nestingDepthMax`.
-    mutating func withNestingLimit(_ body: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
+    mutating func withNestingLimit(_ body: (inout StatementParser) throws(ClassificationError.Reason) -> Void)
+        throws(ClassificationError.Reason)
+    {
         nestingDepth += 1
         guard nestingDepth <= Self.nestingDepthMax else { throw .tooDeep }
         try body(&self)

@@ -15,7 +15,9 @@ extension StatementParser {
     }
 
     /// Parses OPTIMIZE, REPAIR, CHECK or CHECKSUM.
-    private mutating func parseTableMaintenance(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
+    private mutating func parseTableMaintenance(_ statementClass: StatementClass, _ facts: SessionFacts = [])
+        throws(ClassificationError.Reason)
+    {
         try advance()
         _ = try accept(anyOf: .local, .noWriteToBinlog)
         guard isAt(.table) || isAt(.tables) || isAt(.view) else { throw .unexpectedWord }
@@ -37,9 +39,11 @@ extension StatementParser {
         let temporary = try accept(.temporary)
         try parseDDLOptions()
         switch token.keyword {
-        case .table, .sequence: try recordAndScanRest(.tableDefinition, temporary ? .temporaryTable : .implicitlyCommits)
+        case .table, .sequence:
+            try recordAndScanRest(.tableDefinition, temporary ? .temporaryTable : .implicitlyCommits)
         case .view: try parseView()
-        case .index, .unique, .fulltext, .spatial, .vector, .tablespace, .logfile, .undo: try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        case .index, .unique, .fulltext, .spatial, .vector, .tablespace, .logfile, .undo:
+            try recordAndScanRest(.tableDefinition, .implicitlyCommits)
         case .database, .schema: try recordAndScanRest(.databaseDefinition, .implicitlyCommits)
         case .user, .role: try parseAccountStatement()
         case .server: try recordAndScanRest(.serverAdministration, .implicitlyCommits)
@@ -79,7 +83,9 @@ extension StatementParser {
             lexer.text[host.range].elementsEqual("localhost".utf8)
         else { return }
         let isHostQuoted = lexer.text[host.range.lowerBound - 1] != UInt8(ascii: "@")
-        result.rootDefinerRanges.append(token.range.lowerBound - (token.kind == .word ? 0 : 1)..<host.range.upperBound + (isHostQuoted ? 1 : 0))
+        result.rootDefinerRanges.append(
+            token.range.lowerBound - (token.kind == .word ? 0 : 1)..<host.range.upperBound + (isHostQuoted ? 1 : 0)
+        )
     }
 
     /// Consumes `name`, `'name'@'host'` or `CURRENT_USER()`.
@@ -92,7 +98,8 @@ extension StatementParser {
         }
     }
 
-    /// Parses a view. Its query's session effects are discarded, because the query runs later in the session that reads the view.
+    /// Parses a view. Its query's session effects are discarded, because the query runs later in the session that reads
+    /// the view.
     private mutating func parseView() throws(ClassificationError.Reason) {
         let facts = result.sessionFacts
         try recordAndScanRest(.tableDefinition)
@@ -107,7 +114,8 @@ extension StatementParser {
         switch token.keyword {
         case .table: try parseAlterTable()
         case .view: try parseView()
-        case .sequence, .procedure, .function, .tablespace, .logfile: try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        case .sequence, .procedure, .function, .tablespace, .logfile:
+            try recordAndScanRest(.tableDefinition, .implicitlyCommits)
         case .event: try parseEvent()
         case .database, .schema: try parseAlterOrDropDatabase()
         case .user, .role: try parseAccountStatement()
@@ -151,11 +159,14 @@ extension StatementParser {
         }
     }
 
-    /// Parses ALTER or DROP DATABASE. `mysql` is protected because no node works without it, and `ddbnode` because the nodes own it.
+    /// Parses ALTER or DROP DATABASE. `mysql` is protected because no node works without it, and `ddbnode` because the
+    /// nodes own it.
     private mutating func parseAlterOrDropDatabase() throws(ClassificationError.Reason) {
         var ahead = self
         while !ahead.isAtStatementEnd {
-            if ahead.token.isName, Self.protectedDatabases.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) { record(.breaksReplication) }
+            if ahead.token.isName, Self.protectedDatabases.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) {
+                record(.breaksReplication)
+            }
             try ahead.advance()
         }
         try recordAndScanRest(.databaseDefinition, .implicitlyCommits)

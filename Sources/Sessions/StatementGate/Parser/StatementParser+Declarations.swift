@@ -1,4 +1,5 @@
-/// Parses declarations in stored programs and compound statements. A local variable shadows a system variable of the same name.
+/// Parses declarations in stored programs and compound statements. A local variable shadows a system variable of the
+/// same name.
 extension StatementParser {
     /// Parses DECLARE of variables, a condition, a cursor or a handler.
     mutating func parseDeclare() throws(ClassificationError.Reason) {
@@ -8,7 +9,9 @@ extension StatementParser {
 
     /// Parses one declaration: after DECLARE or, in Oracle mode, between DECLARE, IS or AS and BEGIN.
     mutating func parseDeclaration() throws(ClassificationError.Reason) {
-        if isAt(.continue) || isAt(.exit) || isAt(.undo), try peekNextToken().keyword == .handler { return try parseHandler() }
+        if isAt(.continue) || isAt(.exit) || isAt(.undo), try peekNextToken().keyword == .handler {
+            return try parseHandler()
+        }
         if lexer.mode.isOracleMode, isAt(.cursor) { return try scan() }
         var names: [[UInt8]] = []
         repeat {
@@ -44,7 +47,8 @@ extension StatementParser {
         }
     }
 
-    /// Parses an optional parameter list: ( [IN | OUT | INOUT] name type, … ) or, in Oracle mode, ( name [IN | OUT | IN OUT] type, … ).
+    /// Parses an optional parameter list: ( [IN | OUT | INOUT] name type, … ) or, in Oracle mode, ( name [IN | OUT | IN
+    /// OUT] type, … ).
     mutating func parseParameters() throws(ClassificationError.Reason) {
         guard token.isPunctuation("(") else { return }
         var ahead = self

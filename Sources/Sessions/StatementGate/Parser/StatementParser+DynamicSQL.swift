@@ -10,7 +10,8 @@ extension StatementParser {
         var statement = try classifyDynamicSQL(from: start, after: before)
         record(.session, .preparesStatement)
         result.classes.formUnion(statement.classes)
-        // A PREPARE in a compound statement or stored program may be skipped, so the name may still refer to the earlier statement.
+        // A PREPARE in a compound statement or stored program may be skipped, so the name may still refer to the
+        // earlier statement.
         if isInBody, let earlier = preparedInText.statement(named: name) ?? preparedInSession.statement(named: name) {
             statement.classes.formUnion(earlier.classes)
             statement.sessionFacts.formUnion(earlier.sessionFacts)
@@ -65,12 +66,18 @@ extension StatementParser {
         result.dynamicReads = inner.dynamicReads
         if !isInBody { result.dynamicStatement = inner.dynamicStatement }
         if inner.sessionFacts.contains(.readsLastSequenceValue) {
-            result.dynamicSequences = result.dynamicSequences.flatMap { known in inner.dynamicReads?.sequences.map { known + $0 } }
+            result.dynamicSequences = result.dynamicSequences.flatMap { known in
+                inner.dynamicReads?.sequences.map { known + $0 }
+            }
         }
         mergeDeterminism(inner.determinism)
         result.assignments.addIndirect(inner.assignments)
         // A routine may have prepared another text under the name, so this must not remove a setting.
-        if !isInBody { result.globalAssignments += inner.globalAssignments.map { GlobalAssignment(name: $0.name, isDefault: false) } }
+        if !isInBody {
+            result.globalAssignments += inner.globalAssignments.map {
+                GlobalAssignment(name: $0.name, isDefault: false)
+            }
+        }
         result.changesEvents = result.changesEvents || inner.changesEvents
         result.hasCompoundStatement = result.hasCompoundStatement || inner.hasCompoundStatement
         if let transaction = inner.transactionVerb { recordTransactionVerb(transaction) }
@@ -85,8 +92,11 @@ extension StatementParser {
         return classification
     }()
 
-    /// Classifies the SQL that the expression yields. Unless the expression is a literal, that SQL is unknown and gets the class `opaque`.
-    private mutating func classifyDynamicSQL(from start: Int, after before: Int) throws(ClassificationError.Reason) -> Classification {
+    /// Classifies the SQL that the expression yields. Unless the expression is a literal, that SQL is unknown and gets
+    /// the class `opaque`.
+    private mutating func classifyDynamicSQL(from start: Int, after before: Int) throws(ClassificationError.Reason)
+        -> Classification
+    {
         var ahead = self
         let binary = try ahead.parseBinaryLiteral()
         if binary == nil { ahead = self }
@@ -107,11 +117,14 @@ extension StatementParser {
             }
         }
         let end = try endOfExpression()
-        if !isInBody, dynamicSQLDepth == 0 { result.dynamicText = .init(statementOffset: start, expressionRange: before..<end) }
+        if !isInBody, dynamicSQLDepth == 0 {
+            result.dynamicText = .init(statementOffset: start, expressionRange: before..<end)
+        }
         let facts = result.sessionFacts
         result.sessionFacts.remove(.callsFunction)
         try scan(to: .using, orEnd: true)
-        // MariaDB rejects a stored function here. The node evaluates the expression separately, which would run the function, so it refuses too.
+        // MariaDB rejects a stored function here. The node evaluates the expression separately, which would run the
+        // function, so it refuses too.
         if result.sessionFacts.contains(.callsFunction) { throw .functionGivesText }
         result.sessionFacts.formUnion(facts)
         return Self.opaqueClassification
@@ -135,10 +148,18 @@ extension StatementParser {
         return end
     }
 
-    private func parseStatement(in text: [UInt8], _ mode: LexicalMode) throws(ClassificationError.Reason) -> Classification {
+    private func parseStatement(in text: [UInt8], _ mode: LexicalMode) throws(ClassificationError.Reason)
+        -> Classification
+    {
         let inner: Classification
         do throws(ClassificationError.Reason) {
-            inner = try classifyDynamic(text, mode: mode, prepared: preparedInSession, reading: versionCommentPass, depth: dynamicSQLDepth + 1)
+            inner = try classifyDynamic(
+                text,
+                mode: mode,
+                prepared: preparedInSession,
+                reading: versionCommentPass,
+                depth: dynamicSQLDepth + 1
+            )
         } catch {
             throw error == .empty ? .dynamicText : error
         }
@@ -146,13 +167,17 @@ extension StatementParser {
         return inner
     }
 
-    /// Consumes a hexadecimal literal, which the server does not convert. Otherwise returns nil and leaves the position undefined.
+    /// Consumes a hexadecimal literal, which the server does not convert. Otherwise returns nil and leaves the position
+    /// undefined.
     private mutating func parseBinaryLiteral() throws(ClassificationError.Reason) -> [UInt8]? {
-        if token.kind == .word, String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self) == "_binary" { try advance() }
+        if token.kind == .word, String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self) == "_binary" {
+            try advance()
+        }
         return try parseHexLiteral()
     }
 
-    /// Consumes adjacent strings, a hexadecimal literal, or a CONCAT of these, and returns the text. Returns nil for anything else.
+    /// Consumes adjacent strings, a hexadecimal literal, or a CONCAT of these, and returns the text. Returns nil for
+    /// anything else.
     private mutating func parseLiteralOrConcat() throws(ClassificationError.Reason) -> [UInt8]? {
         if isAt(.concat), try peekNextToken().isPunctuation("(") { return try parseConcat() }
         return try parseLiteral()
@@ -161,7 +186,11 @@ extension StatementParser {
     private mutating func parseLiteral() throws(ClassificationError.Reason) -> [UInt8]? {
         if let hexadecimal = try parseHexLiteral() { return hexadecimal }
         if token.kind == .word {
-            guard Self.safeCharsetIntroducers.contains(String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)) else { return nil }
+            guard
+                Self.safeCharsetIntroducers.contains(
+                    String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)
+                )
+            else { return nil }
             try advance()
             if let hexadecimal = try parseHexLiteral() { return hexadecimal }
         }
@@ -174,8 +203,11 @@ extension StatementParser {
         return text
     }
 
-    /// The character set introducers that leave a literal's bytes unchanged. Others convert them: `_ucs2 x'0044…'` can spell DROP.
-    private static let safeCharsetIntroducers: Set<String> = ["n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary"]
+    /// The character set introducers that leave a literal's bytes unchanged. Others convert them: `_ucs2 x'0044…'` can
+    /// spell DROP.
+    private static let safeCharsetIntroducers: Set<String> = [
+        "n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary",
+    ]
 
     private mutating func parseConcat() throws(ClassificationError.Reason) -> [UInt8]? {
         try advance()
@@ -195,7 +227,9 @@ extension StatementParser {
             guard lexer.text[digits].starts(with: [0x30, 0x78]) else { return nil }
             digits = digits.lowerBound + 2..<digits.upperBound
         } else {
-            guard token.kind == .word, digits.count == 1, lowercased(lexer.text[digits.lowerBound]) == 0x78 else { return nil }
+            guard token.kind == .word, digits.count == 1, lowercased(lexer.text[digits.lowerBound]) == 0x78 else {
+                return nil
+            }
             let quoted = try peekNextToken()
             guard quoted.kind == .string, !quoted.isAfterWhitespace else { return nil }
             digits = quoted.range

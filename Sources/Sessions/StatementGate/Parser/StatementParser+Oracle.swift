@@ -1,4 +1,5 @@
-/// Parses the PL/SQL syntax of sql_mode ORACLE: assignments, calls without CALL, declarations before BEGIN, and packages.
+/// Parses the PL/SQL syntax of sql_mode ORACLE: assignments, calls without CALL, declarations before BEGIN, and
+/// packages.
 ///
 /// Source: https://mariadb.com/kb/en/sql_modeoracle/, and the server's grammar (`sql_yacc.yy`, `%ifdef ORACLE`).
 extension StatementParser {
@@ -43,7 +44,8 @@ extension StatementParser {
         try parseBlock()
     }
 
-    /// Parses PACKAGE [BODY] name … {IS | AS} … END [name]. Outside Oracle mode (MariaDB 11.4 and later) there is no IS or AS.
+    /// Parses PACKAGE [BODY] name … {IS | AS} … END [name]. Outside Oracle mode (MariaDB 11.4 and later) there is no IS
+    /// or AS.
     mutating func parsePackage() throws(ClassificationError.Reason) {
         try advance()
         let isBody = try accept(.body)
@@ -51,10 +53,14 @@ extension StatementParser {
         try parseQualifiedName()
         try parseCharacteristics()
         guard lexer.mode.isOracleMode else {
-            return try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseStandardPackage(isBody: isBody) }
+            return try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in
+                try parser.parseStandardPackage(isBody: isBody)
+            }
         }
         guard try accept(anyOf: .is, .as) else { throw .unexpectedWord }
-        try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseOraclePackage(isBody: isBody) }
+        try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in
+            try parser.parseOraclePackage(isBody: isBody)
+        }
     }
 
     /// Parses declarations and routines, then the statements that initialize the package.

@@ -1,7 +1,8 @@
 /// Recognizes standalone administrative statements, which may run with privileges that client statements lack.
 extension StatementParser {
-    /// Returns the scope of the administrative statement at the current token, which must be the text's first, or nil for any other statement.
-    /// A parenthesis could hold a subquery or function call, so it is allowed only where the grammar requires literals.
+    /// Returns the scope of the administrative statement at the current token, which must be the text's first, or nil
+    /// for any other statement. A parenthesis could hold a subquery or function call, so it is allowed only where the
+    /// grammar requires literals.
     func adminScopeAtVerb() throws(ClassificationError.Reason) -> Classification.AdminScope? {
         switch token.keyword {
         case .create: try adminScopeOfCreate()
@@ -29,7 +30,8 @@ extension StatementParser {
         }
     }
 
-    /// SET PASSWORD and SET DEFAULT ROLE accept only literals and names. A further assignment adds another class, so `parseText` drops the scope.
+    /// SET PASSWORD and SET DEFAULT ROLE accept only literals and names. A further assignment adds another class, so
+    /// `parseText` drops the scope.
     private func adminScopeOfSet() throws(ClassificationError.Reason) -> Classification.AdminScope? {
         switch try peekNextToken().keyword {
         case .password, .default: .accounts

@@ -1,12 +1,14 @@
 /// Scans expressions and clauses token by token.
 extension StatementParser {
-    /// Scans to the end of the statement and records the effects of function calls, variables, locking clauses and INTO targets.
+    /// Scans to the end of the statement and records the effects of function calls, variables, locking clauses and INTO
+    /// targets.
     mutating func scan() throws(ClassificationError.Reason) {
         try scan { _ in false }
         try expectStatementEnd()
     }
 
-    /// Scans to the first of the keywords outside parentheses and CASE … END. Throws at the end of the statement, unless `orEnd` is set.
+    /// Scans to the first of the keywords outside parentheses and CASE … END. Throws at the end of the statement,
+    /// unless `orEnd` is set.
     mutating func scan(to keywords: Keyword..., orEnd: Bool = false) throws(ClassificationError.Reason) {
         try scan { token in token.keyword.map(keywords.contains) ?? false }
         guard !isAtStatementEnd || orEnd else { throw .unexpectedWord }
@@ -96,8 +98,8 @@ extension StatementParser {
             result.sessionFacts.formUnion(.countsFoundRows)
         case .returning:
             result.hasReturningClause = true
-        case .curdate, .curtime, .currentDate, .currentTime, .currentTimestamp, .localtime, .localtimestamp, .now, .unixTimestamp, .utcDate, .utcTime,
-            .utcTimestamp, .rand:
+        case .curdate, .curtime, .currentDate, .currentTime, .currentTimestamp, .localtime, .localtimestamp, .now,
+            .unixTimestamp, .utcDate, .utcTime, .utcTimestamp, .rand:
             result.usesClockOrRandom = true
         case .into:
             try scanIntoTarget()
@@ -125,7 +127,9 @@ extension StatementParser {
         try advance()
         guard token.isPunctuation("(") || lexer.mode.isOracleMode else { return }
         if token.isPunctuation("(") { detectStoredFunctionCall(range, isMember: isMember) }
-        guard let keyword = KeywordTable.shared.keyword(UnsafeRawBufferPointer(rebasing: lexer.text[range])) else { return }
+        guard let keyword = KeywordTable.shared.keyword(UnsafeRawBufferPointer(rebasing: lexer.text[range])) else {
+            return
+        }
         if token.isPunctuation("(") { return recordBuiltInCall(keyword) }
         // Oracle syntax: `s.nextval`, `s.currval`.
         if keyword == .nextval { recordBuiltInCall(.nextval) }
@@ -134,7 +138,9 @@ extension StatementParser {
 
     /// A quoted or qualified name counts as a stored function, even if it spells a built-in one.
     private mutating func detectStoredFunctionCall(_ name: Range<Int>, isMember: Bool) {
-        if isMember || !PureFunction.contains(UnsafeRawBufferPointer(rebasing: lexer.text[name])) { result.sessionFacts.formUnion(.callsFunction) }
+        if isMember || !PureFunction.contains(UnsafeRawBufferPointer(rebasing: lexer.text[name])) {
+            result.sessionFacts.formUnion(.callsFunction)
+        }
     }
 
     private mutating func recordBuiltInCall(_ function: Keyword) {
@@ -164,7 +170,9 @@ extension StatementParser {
             try last.advance()
         }
         let name = try parseVariableName()
-        if let endpoint = name.last.flatMap(EndpointVariables.Name.init), name.count == 1 || name.count == 2 && endpoint.scopes.contains(name[0]) {
+        if let endpoint = name.last.flatMap(EndpointVariables.Name.init),
+            name.count == 1 || name.count == 2 && endpoint.scopes.contains(name[0])
+        {
             let end = last.token.range.upperBound + (last.token.kind == .word ? 0 : 1)
             if dynamicSQLDepth == 0 {
                 result.endpointReferences.append(EndpointVariables.Reference(name: endpoint, range: start..<end))

@@ -24,12 +24,15 @@ extension StatementParser {
         try expect(.for)
         let start = self
         try withNestingLimit { (parser) throws(ClassificationError.Reason) in try parser.parseStatement() }
-        if dynamicSQLMode != lexer.mode, !isReparsingBody, result.determinism.ddlKinds.contains(.storedProgram) { try reparseStoredBody(from: start) }
+        if dynamicSQLMode != lexer.mode, !isReparsingBody, result.determinism.ddlKinds.contains(.storedProgram) {
+            try reparseStoredBody(from: start)
+        }
         dynamicSQLMode = modeBefore
         explicitSQLMode = givenBefore
     }
 
-    /// Parses a stored program again, under SET STATEMENT's sql_mode. The server uses the session's mode for the CREATE, but this mode for calls.
+    /// Parses a stored program again, under SET STATEMENT's sql_mode. The server uses the session's mode for the
+    /// CREATE, but this mode for calls.
     private mutating func reparseStoredBody(from start: StatementParser) throws(ClassificationError.Reason) {
         guard let dynamicSQLMode else { throw .sqlModeInSameText }
         var again = start
@@ -74,13 +77,19 @@ extension StatementParser {
     }
 
     /// Parses one item of a SET list: `name = value`, NAMES, CHARACTER SET, PASSWORD or ROLE.
-    private mutating func parseAssignment(_ scope: inout Scope, endingAt keyword: Keyword? = nil) throws(ClassificationError.Reason) {
+    private mutating func parseAssignment(_ scope: inout Scope, endingAt keyword: Keyword? = nil)
+        throws(ClassificationError.Reason)
+    {
         // SET STATEMENT accepts only system variables.
-        if keyword == nil, scope == .unspecified, isAtLocalVariable, !isAt(.names), !isAt(.password) { return try parseLocalAssignment() }
+        if keyword == nil, scope == .unspecified, isAtLocalVariable, !isAt(.names), !isAt(.password) {
+            return try parseLocalAssignment()
+        }
         switch token.keyword {
         case .names:
             try advance()
-            for name in VariableAssignments.characterSets { recordAssignment(name, literal: isAt(.default) ? nil : "name") }
+            for name in VariableAssignments.characterSets {
+                recordAssignment(name, literal: isAt(.default) ? nil : "name")
+            }
             try parseCharacterSet()
         case .character, .charset:
             // The connection's character set becomes that of the current database.
@@ -96,7 +105,11 @@ extension StatementParser {
             record(.session, .setsSessionVariable)
             try scanToComma()
         default:
-            if token.kind == .userVariable { try parseUserVariableAssignment() } else { try parseSystemAssignment(&scope, endingAt: keyword) }
+            if token.kind == .userVariable {
+                try parseUserVariableAssignment()
+            } else {
+                try parseSystemAssignment(&scope, endingAt: keyword)
+            }
         }
     }
 
@@ -131,8 +144,11 @@ extension StatementParser {
         try scanToComma()
     }
 
-    /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.` applies only to its own name.
-    private mutating func parseSystemAssignment(_ scope: inout Scope, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
+    /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.`
+    /// applies only to its own name.
+    private mutating func parseSystemAssignment(_ scope: inout Scope, endingAt keyword: Keyword?)
+        throws(ClassificationError.Reason)
+    {
         if isAt(.global) || isAt(.session) || isAt(.local), try peekNextToken().kind != .assign {
             scope = isAt(.global) ? .global : .session
             try advance()
@@ -163,7 +179,10 @@ extension StatementParser {
             result.assignments.addIndirect(VariableAssignments())
         } else if keyword == nil, !global, let variable = name.last {
             // The meaning of double quotes depends on the session's sql_mode.
-            recordAssignment(variable, literal: token.byte == UInt8(ascii: "\"") ? nil : try peekLiteralValue(endingAt: nil))
+            recordAssignment(
+                variable,
+                literal: token.byte == UInt8(ascii: "\"") ? nil : try peekLiteralValue(endingAt: nil)
+            )
         }
         if global, name.count == 1, !isInBody {
             result.globalAssignments.append(GlobalAssignment(name: name[0], isDefault: isAt(.default)))
@@ -175,13 +194,19 @@ extension StatementParser {
     }
 
     /// Parses the value and records the effects of assigning it to the variable.
-    private mutating func parseAssignedValue(of name: [String], global: Bool, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
+    private mutating func parseAssignedValue(of name: [String], global: Bool, endingAt keyword: Keyword?)
+        throws(ClassificationError.Reason)
+    {
         let literal = try peekLiteralValue(endingAt: keyword)
         if let variable = name.last { recordSetting(variable, literal, global: global, isForStatement: keyword != nil) }
         try scanToComma(or: keyword)
         if name.count == 1, SystemVariable.accessModeNames.contains(name[0]), !global, keyword == nil, !isInBody {
-            if literal == "default" || !SystemVariable.isOn(literal) { result.sessionFacts.formUnion(.setsReadWriteMode) }
-        } else if name.contains(where: SystemVariable.isNodeOwned), global || !TrackingSettings.isNodeValue(name.last, literal) {
+            if literal == "default" || !SystemVariable.isOn(literal) {
+                result.sessionFacts.formUnion(.setsReadWriteMode)
+            }
+        } else if name.contains(where: SystemVariable.isNodeOwned),
+            global || !TrackingSettings.isNodeValue(name.last, literal)
+        {
             record(.breaksReplication)
         }
         guard let variable = name.last else { return }
@@ -189,21 +214,25 @@ extension StatementParser {
         switch variable {
         case "character_set_client" where !global: try recordCharsetChange(literal)
         case "sql_mode" where !global: recordSQLModeChange(literal, isForStatement: keyword != nil)
-        case "autocommit" where !global && keyword == nil: recordTransactionVerb(.setAutocommit(SystemVariable.isOn(literal)))
+        case "autocommit" where !global && keyword == nil:
+            recordTransactionVerb(.setAutocommit(SystemVariable.isOn(literal)))
         default: return
         }
     }
 
-    /// Returns the lowercase value if it is a single word, string or number. Returns nil for a local variable, whose value is unknown.
+    /// Returns the lowercase value if it is a single word, string or number. Returns nil for a local variable, whose
+    /// value is unknown.
     private func peekLiteralValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> String? {
         if isAtLocalVariable { return nil }
-        guard token.isName || token.kind == .string || token.kind == .number, try isSingleTokenValue(endingAt: keyword) else { return nil }
+        guard token.isName || token.kind == .string || token.kind == .number, try isSingleTokenValue(endingAt: keyword)
+        else { return nil }
         return String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)
     }
 
     private func isSingleTokenValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> Bool {
         let next = try peekNextToken()
-        return next.kind == .end || next.isPunctuation(";") || next.isPunctuation(",") || (keyword != nil && next.keyword == keyword)
+        return next.kind == .end || next.isPunctuation(";") || next.isPunctuation(",")
+            || (keyword != nil && next.keyword == keyword)
     }
 
     /// Parses the name or DEFAULT that follows NAMES, CHARACTER SET or CHARSET.
@@ -229,17 +258,27 @@ extension StatementParser {
     private mutating func recordSQLModeChange(_ value: String?, isForStatement: Bool) {
         let isNamed = value?.utf8.allSatisfy { isWordByte($0) || $0 == 0x2C } ?? false
         let isNumber = value?.utf8.first.map(isDigit) ?? false
-        let mode = isNamed && !isNumber && value != "default" ? value.map { LexicalMode(sqlMode: $0, charset: lexer.mode.charset) } : nil
-        if isForStatement { dynamicSQLMode = mode } else if mode != lexer.mode { result.sessionFacts.formUnion(.setsSQLMode) }
-        // In a stored program or compound statement, a non-literal such as `SET sql_mode=@before` is assumed to restore the earlier mode.
+        let mode =
+            isNamed && !isNumber && value != "default"
+            ? value.map { LexicalMode(sqlMode: $0, charset: lexer.mode.charset) } : nil
+        if isForStatement {
+            dynamicSQLMode = mode
+        } else if mode != lexer.mode {
+            result.sessionFacts.formUnion(.setsSQLMode)
+        }
+        // In a stored program or compound statement, a non-literal such as `SET sql_mode=@before` is assumed to restore
+        // the earlier mode.
         if isForStatement || isInBody && mode != nil {
-            explicitSQLMode = mode == nil ? Self.worstCaseSQLMode : value?.uppercased().split(separator: ",").map(String.init)
+            explicitSQLMode =
+                mode == nil ? Self.worstCaseSQLMode : value?.uppercased().split(separator: ",").map(String.init)
         }
     }
 
     private static let worstCaseSQLMode = [LossySQLMode.affectingStoredPrograms] + LossySQLMode.affectingTables
 
-    private mutating func recordAssignment(_ name: String, literal: String?) { result.assignments.add(name, literal: isInBody ? nil : literal) }
+    private mutating func recordAssignment(_ name: String, literal: String?) {
+        result.assignments.add(name, literal: isInBody ? nil : literal)
+    }
 
     private mutating func expectAssignmentOperator() throws(ClassificationError.Reason) {
         if token.kind == .assign { return try advance() }

@@ -8,7 +8,8 @@ extension StatementParser {
         try parseRoutine()
     }
 
-    /// Parses a function definition, starting at FUNCTION or AGGREGATE. With SONAME, the statement loads a library into the server.
+    /// Parses a function definition, starting at FUNCTION or AGGREGATE. With SONAME, the statement loads a library into
+    /// the server.
     mutating func parseFunction() throws(ClassificationError.Reason) {
         _ = try accept(.aggregate)
         try expect(.function)
@@ -21,7 +22,9 @@ extension StatementParser {
     }
 
     /// Parses a routine's parameters, return type, characteristics and body.
-    private mutating func parseRoutine(returning: (inout StatementParser) throws(ClassificationError.Reason) -> Void = { _ in })
+    private mutating func parseRoutine(
+        returning: (inout StatementParser) throws(ClassificationError.Reason) -> Void = { _ in }
+    )
         throws(ClassificationError
         .Reason)
     {
@@ -32,19 +35,24 @@ extension StatementParser {
         try parseCharacteristics()
         if lexer.mode.isOracleMode {
             guard try accept(anyOf: .is, .as) else { throw .unexpectedWord }
-            try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseDeclarationsAndBlock() }
+            try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in
+                try parser.parseDeclarationsAndBlock()
+            }
         } else {
             try parseStoredBody()
         }
         localVariableNames.removeLast(localVariableNames.count - declaredBefore)
     }
 
-    /// Parses name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES} name] body.
+    /// Parses name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES}
+    /// name] body.
     mutating func parseTrigger() throws(ClassificationError.Reason) {
         try advance()
         try acceptExistenceClause()
         try parseQualifiedName()
-        guard try accept(anyOf: .before, .after), try accept(anyOf: .insert, .update, .delete) else { throw .unexpectedWord }
+        guard try accept(anyOf: .before, .after), try accept(anyOf: .insert, .update, .delete) else {
+            throw .unexpectedWord
+        }
         if try accept(.of) { repeat { _ = try parseName() } while try accept(",") }
         try expect(.on)
         try parseQualifiedName()
@@ -55,7 +63,8 @@ extension StatementParser {
         try parseStoredBody()
     }
 
-    /// Parses CREATE or ALTER EVENT, starting at EVENT: the schedule and options, then the DO clause, which is optional in ALTER.
+    /// Parses CREATE or ALTER EVENT, starting at EVENT: the schedule and options, then the DO clause, which is optional
+    /// in ALTER.
     mutating func parseEvent() throws(ClassificationError.Reason) {
         result.changesEvents = true
         record(.tableDefinition, .implicitlyCommits)
@@ -67,8 +76,10 @@ extension StatementParser {
         try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseBodyStatement() }
     }
 
-    /// Runs `read` on a stored program's body and discards the session effects, which occur when the program is called, not when it is defined.
-    mutating func withStoredBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason)
+    /// Runs `read` on a stored program's body and discards the session effects, which occur when the program is called,
+    /// not when it is defined.
+    mutating func withStoredBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void)
+        throws(ClassificationError.Reason)
     {
         let before = result
         let preparedBefore = preparedInText
@@ -83,7 +94,9 @@ extension StatementParser {
         preparedInText = preparedBefore
         result.database = before.database
         let inside = result.determinism.ddlKinds
-        result.determinism.ddlKinds = before.determinism.ddlKinds.union(inside.intersection([.storedCreateFromQuery, .lossySQLMode]))
+        result.determinism.ddlKinds = before.determinism.ddlKinds.union(
+            inside.intersection([.storedCreateFromQuery, .lossySQLMode])
+        )
         if inside.contains(.createFromQuery) { recordDDLKinds(.storedCreateFromQuery) }
         record(.tableDefinition, .implicitlyCommits)
     }
@@ -102,14 +115,24 @@ extension StatementParser {
             } else if try accept(anyOf: .character, .charset, .collate) {
                 _ = try accept(.set)
                 if token.kind == .string { try advance() } else { _ = try parseName() }
-            } else if try !accept(anyOf: .unsigned, .signed, .zerofill, .precision, .varying, .binary, .ascii, .unicode, .byte) {
+            } else if try !accept(
+                anyOf: .unsigned,
+                .signed,
+                .zerofill,
+                .precision,
+                .varying,
+                .binary,
+                .ascii,
+                .unicode,
+                .byte
+            ) {
                 return
             }
         }
     }
 
-    /// Consumes a routine's characteristics: COMMENT 'text', LANGUAGE SQL, [NOT] DETERMINISTIC, {CONTAINS | NO | READS | MODIFIES} SQL [DATA],
-    /// SQL SECURITY {DEFINER | INVOKER}, AUTHID {DEFINER | CURRENT_USER}.
+    /// Consumes a routine's characteristics: COMMENT 'text', LANGUAGE SQL, [NOT] DETERMINISTIC, {CONTAINS | NO | READS
+    /// | MODIFIES} SQL [DATA], SQL SECURITY {DEFINER | INVOKER}, AUTHID {DEFINER | CURRENT_USER}.
     mutating func parseCharacteristics() throws(ClassificationError.Reason) {
         while true {
             if try accept(.comment) {

@@ -30,7 +30,8 @@ extension StatementParser {
 
     mutating func recordTransactionVerb(_ verb: TransactionVerb) {
         guard !isInBody else {
-            // The node cannot know which branches of a compound statement run, so one with transaction control is classified as a write.
+            // The node cannot know which branches of a compound statement run, so one with transaction control is
+            // classified as a write.
             result.classes.insert(.write)
             return record(.transaction)
         }
@@ -68,7 +69,9 @@ extension StatementParser {
                 }
             } while try accept(",")
         }
-        if hasSnapshot { result.sessionFacts.formUnion(hasAccessMode ? .takesSnapshot : [.takesSnapshot, .beginsSnapshot]) }
+        if hasSnapshot {
+            result.sessionFacts.formUnion(hasAccessMode ? .takesSnapshot : [.takesSnapshot, .beginsSnapshot])
+        }
         try parseEnd(with: .begin(readOnly: readOnly))
     }
 
@@ -80,7 +83,11 @@ extension StatementParser {
             chain = try !accept(.no)
             try expect(.chain)
         }
-        if try accept(.no) { try expect(.release) } else if try accept(.release) { result.sessionFacts.formUnion(.releasesConnection) }
+        if try accept(.no) {
+            try expect(.release)
+        } else if try accept(.release) {
+            result.sessionFacts.formUnion(.releasesConnection)
+        }
         return chain
     }
 

@@ -5,8 +5,8 @@ extension StatementParser {
         if lexer.mode.isOracleMode, try isAssignment() { return try parseOracleAssignment() }
         guard let keyword = token.keyword else { return try parseImplicitCall() }
         switch keyword {
-        case .select, .values, .show, .help, .table, .insert, .replace, .update, .delete, .with, .call, .do, .handler, .load, .explain, .describe,
-            .desc:
+        case .select, .values, .show, .help, .table, .insert, .replace, .update, .delete, .with, .call, .do, .handler,
+            .load, .explain, .describe, .desc:
             try parseDataStatement(keyword)
         case .create, .alter:
             let advanced = result.sessionFacts.contains(.advancesSequence)
@@ -19,7 +19,8 @@ extension StatementParser {
             try parseTransactionStatement(keyword)
         case .set, .use, .prepare, .execute, .deallocate, .lock, .unlock, .signal, .resignal, .get:
             try parseSessionStatement(keyword)
-        case .grant, .revoke, .flush, .kill, .cache, .backup, .reset, .change, .stop, .purge, .binlog, .install, .uninstall, .shutdown:
+        case .grant, .revoke, .flush, .kill, .cache, .backup, .reset, .change, .stop, .purge, .binlog, .install,
+            .uninstall, .shutdown:
             try parseAdminStatement(keyword)
         case .if, .case, .loop, .while, .repeat, .for:
             try parseCompoundStatement()

@@ -1,6 +1,8 @@
-/// Classifies a SQL text. It parses each statement's start by MariaDB's grammar, and scans the rest for function calls, variables and the like.
+/// Classifies a SQL text. It parses each statement's start by MariaDB's grammar, and scans the rest for function calls,
+/// variables and the like.
 ///
-/// The parser never guesses: unexpected syntax is an error, so a text is classified only if every statement in it was recognized.
+/// The parser never guesses: unexpected syntax is an error, so a text is classified only if every statement in it was
+/// recognized.
 struct StatementParser {
     var lexer: Lexer
     /// The current token, not yet consumed.
@@ -13,11 +15,13 @@ struct StatementParser {
     let dynamicSQLDepth: Int
     /// The number of statements that enclose the current token.
     var nestingDepth = 0
-    /// Whether the parser is in a compound statement or stored program, whose statements may run in any order or not at all.
+    /// Whether the parser is in a compound statement or stored program, whose statements may run in any order or not at
+    /// all.
     var isInBody = false
     /// Whether the text names `mysql.global_priv` or a table in the `ddbnode` database.
     var namesNodeOwnedTable = false
-    /// The mode in which the server will parse this text's dynamic SQL, or nil if it is unknown. SET STATEMENT sql_mode=… changes it.
+    /// The mode in which the server will parse this text's dynamic SQL, or nil if it is unknown. SET STATEMENT
+    /// sql_mode=… changes it.
     var dynamicSQLMode: LexicalMode?
     /// Whether a stored program is being parsed a second time, under the sql_mode of an enclosing SET STATEMENT.
     var isReparsingBody = false
@@ -61,15 +65,20 @@ struct StatementParser {
             lastEnd = token.kind == .end ? lexer.text.count : token.range.lowerBound
             result.adminScope = office.flatMap { result.classes == $0.allowedClasses ? $0 : nil }
         }
-        if result.statementCount == 1, dynamicSQLDepth == 0, beginsWithComment(after: lastEnd) { result.semicolonBeforeComment = lastEnd }
+        if result.statementCount == 1, dynamicSQLDepth == 0, beginsWithComment(after: lastEnd) {
+            result.semicolonBeforeComment = lastEnd
+        }
         if result.statementCount == 0 {
             guard lexer.hasPassedComment else { throw .empty }
             // The server treats a text with only comments as a statement that does nothing.
             result.statementCount = 1
             record(.read)
         }
-        // In other statements than queries, DO and SET, `name(` may start a column list instead of a call, and `callsFunction` is not needed.
-        if !hasOnlyExpressions, !result.classes.isSubset(of: Self.queries) { result.sessionFacts.subtract(.callsFunction) }
+        // In other statements than queries, DO and SET, `name(` may start a column list instead of a call, and
+        // `callsFunction` is not needed.
+        if !hasOnlyExpressions, !result.classes.isSubset(of: Self.queries) {
+            result.sessionFacts.subtract(.callsFunction)
+        }
         if namesNodeOwnedTable, !result.classes.isDisjoint(with: Self.modifyingClasses) { record(.breaksReplication) }
         if result.statementCount > 1 {
             result.dynamicText = nil
@@ -78,7 +87,8 @@ struct StatementParser {
         return result
     }
 
-    /// Parses the first statement, and returns the offset of the semicolon after which the server would begin another. Returns nil if there is none.
+    /// Parses the first statement, and returns the offset of the semicolon after which the server would begin another.
+    /// Returns nil if there is none.
     mutating func parseToSeparator() throws(ClassificationError.Reason) -> Int? {
         try advance()
         // The server accepts neither an empty statement, nor one that ends within an executable comment.
@@ -89,13 +99,17 @@ struct StatementParser {
 
     /// The rest of the text has no token but semicolons. It may also begin with the end of an executable comment.
     private func beginsWithComment(after offset: Int) -> Bool {
-        lexer.text[offset...].first { $0 > UInt8(ascii: " ") && $0 != UInt8(ascii: ";") }.map("#-/".utf8.contains) ?? false
+        lexer.text[offset...].first { $0 > UInt8(ascii: " ") && $0 != UInt8(ascii: ";") }.map("#-/".utf8.contains)
+            ?? false
     }
 
-    /// Refuses a text that changes sql_mode or the character set, because the server would parse the rest under different rules.
+    /// Refuses a text that changes sql_mode or the character set, because the server would parse the rest under
+    /// different rules.
     private func refuseLexicalChange() throws(ClassificationError.Reason) {
         if result.sessionFacts.contains(.setsSQLMode) { throw .sqlModeInSameText }
-        if result.sessionFacts.contains(.setsCharset), lexer.text.contains(where: { $0 >= 0x80 }) { throw .charsetInSameText }
+        if result.sessionFacts.contains(.setsCharset), lexer.text.contains(where: { $0 >= 0x80 }) {
+            throw .charsetInSameText
+        }
     }
 
     // MARK: Consuming tokens
@@ -131,7 +145,9 @@ struct StatementParser {
     /// The table that stores the accounts of all nodes.
     private static let grantTable = Array("global_priv".utf8)
 
-    private func isTokenNamed(_ name: String) -> Bool { lexer.text[token.range].lazy.map(lowercased).elementsEqual(name.utf8) }
+    private func isTokenNamed(_ name: String) -> Bool {
+        lexer.text[token.range].lazy.map(lowercased).elementsEqual(name.utf8)
+    }
 
     private mutating func detectGrantTable() {
         if lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.grantTable) { namesNodeOwnedTable = true }
@@ -143,7 +159,9 @@ struct StatementParser {
         if isTokenNamed("global_variables") || isTokenNamed("session_variables") || isTokenNamed("system_variables") {
             result.sessionFacts.formUnion(.listsVariables)
         }
-        if isTokenNamed("information_schema") || isTokenNamed("gtid_binlog_pos") || isTokenNamed("gtid_binlog_state") { result.readsMetadata = true }
+        if isTokenNamed("information_schema") || isTokenNamed("gtid_binlog_pos") || isTokenNamed("gtid_binlog_state") {
+            result.readsMetadata = true
+        }
     }
 
     /// The database that stores node IDs and epochs.
@@ -155,7 +173,8 @@ struct StatementParser {
     }
 
     private static let modifyingClasses = StatementClasses(
-        rawValue: [StatementClass.write, .tableDefinition, .drop].reduce(0) { $0 | 1 << UInt16($1.rawValue) })
+        rawValue: [StatementClass.write, .tableDefinition, .drop].reduce(0) { $0 | 1 << UInt16($1.rawValue) }
+    )
 
     private static let queries: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
 
@@ -211,7 +230,8 @@ struct StatementParser {
         return spelled
     }
 
-    /// Consumes an identifier that MariaDB compares by collation. Only ASCII is accepted, because equality is otherwise uncertain.
+    /// Consumes an identifier that MariaDB compares by collation. Only ASCII is accepted, because equality is otherwise
+    /// uncertain.
     mutating func parseASCIIName() throws(ClassificationError.Reason) -> [UInt8] {
         let spelled = try parseName()
         guard spelled.allSatisfy({ $0 < 0x80 }) else { throw .strayCharacter }
@@ -239,7 +259,9 @@ struct StatementParser {
     }
 
     /// Records the class and facts, then scans the rest of the statement without following its grammar.
-    mutating func recordAndScanRest(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
+    mutating func recordAndScanRest(_ statementClass: StatementClass, _ facts: SessionFacts = [])
+        throws(ClassificationError.Reason)
+    {
         record(statementClass, facts)
         try scan()
     }

@@ -1,6 +1,7 @@
 /// The values of the server variables that tell a client where to connect, and whether it can write there.
 ///
-/// Some drivers read `@@socket` and reconnect there. Clients must therefore see the node's endpoints, never the database's.
+/// Some drivers read `@@socket` and reconnect there. Clients must therefore see the node's endpoints, never the
+/// database's.
 package struct EndpointVariables: Sendable, Equatable {
     package enum Name: String, Sendable, CaseIterable {
         case socket, port
@@ -53,7 +54,8 @@ package struct EndpointVariables: Sendable, Equatable {
         }
     }
 
-    /// Returns the SQL with references such as `@@socket` replaced by the node's values, or nil if none. NAME_CONST keeps the result column's name.
+    /// Returns the SQL with references such as `@@socket` replaced by the node's values, or nil if none. NAME_CONST
+    /// keeps the result column's name.
     package func substitutingReferences(in sql: [UInt8], _ what: Classification) -> [UInt8]? {
         // DDL is replicated as text, so it must not contain one node's values.
         guard !what.endpointReferences.isEmpty, !what.classes.contains(.tableDefinition) else { return nil }
@@ -63,14 +65,18 @@ package struct EndpointVariables: Sendable, Equatable {
             let written = sql[reference.range]
             let isPlain = written.allSatisfy { isWordByte($0) || $0 == UInt8(ascii: "@") || $0 == UInt8(ascii: ".") }
             let column = isPlain ? String(decoding: written, as: UTF8.self) : "@@\(reference.name.rawValue)"
-            result.replaceSubrange(reference.range, with: " NAME_CONST('\(column)',\(Self.sqlLiteral(value, of: reference.name)))".utf8)
+            result.replaceSubrange(
+                reference.range,
+                with: " NAME_CONST('\(column)',\(Self.sqlLiteral(value, of: reference.name)))".utf8
+            )
         }
         return result == sql ? nil : result
     }
 
     private static func sqlLiteral(_ value: String, of name: Name) -> String {
         switch name {
-        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(value.utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
+        case .socket, .bindAddress, .reportHost:
+            "_utf8mb4 x'\(value.utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
         case .port, .reportPort, .extraPort: value
         case .skipNetworking, .readOnly, .txReadOnly, .transactionReadOnly: value == "ON" ? "1" : "0"
         }

@@ -9,13 +9,17 @@ package struct GateOptions: Sendable, Hashable {
     package var isInSystemDatabase = false
     /// Whether all clients' statements run under one database account of the node, which clients may not change.
     package var usesSharedAccount: Bool
-    /// Whether the caller finds out by itself whether a called procedure can reach DDL, so that no setting blocks a CALL here.
+    /// Whether the caller finds out by itself whether a called procedure can reach DDL, so that no setting blocks a
+    /// CALL here.
     package var checksCalledRoutines: Bool = false
     /// The server's defaults for the variables that affect DDL.
     package var serverDefaults: ServerVariableDefaults
 
     package init(
-        multiStatements: Bool = false, files: Bool = false, sharesAccount: Bool = false, values: ServerVariableDefaults = ServerVariableDefaults()
+        multiStatements: Bool = false,
+        files: Bool = false,
+        sharesAccount: Bool = false,
+        values: ServerVariableDefaults = ServerVariableDefaults()
     ) {
         self.allowsMultipleStatements = multiStatements
         self.allowsServerFiles = files

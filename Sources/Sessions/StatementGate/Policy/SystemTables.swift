@@ -1,18 +1,22 @@
 /// Finds DDL on the tables of the `mysql` database that hold accounts, privileges, routines and other server state.
 ///
-/// A dump of that database drops and recreates each table in turn. Its first DROP is refused, so loading such a dump changes nothing.
-/// Row changes stay allowed, and so does DDL on the time zone and log tables, which MariaDB's own procedures need.
+/// A dump of that database drops and recreates each table in turn. Its first DROP is refused, so loading such a dump
+/// changes nothing. Row changes stay allowed, and so does DDL on the time zone and log tables, which MariaDB's own
+/// procedures need.
 package enum SystemTables {
     package static let databaseName: [UInt8] = Array("mysql".utf8)
 
     private static let protectedTables: Set<String> = [
-        "columns_priv", "db", "event", "func", "global_priv", "plugin", "proc", "procs_priv", "proxies_priv", "roles_mapping", "servers",
-        "tables_priv", "transaction_registry", "user",
+        "columns_priv", "db", "event", "func", "global_priv", "plugin", "proc", "procs_priv", "proxies_priv",
+        "roles_mapping", "servers", "tables_priv", "transaction_registry", "user",
     ]
     /// Administrators may need to truncate the statistics tables, so only DROP is refused for them.
-    private static let statisticsTables: Set<String> = ["column_stats", "index_stats", "table_stats", "innodb_index_stats", "innodb_table_stats"]
+    private static let statisticsTables: Set<String> = [
+        "column_stats", "index_stats", "table_stats", "innodb_index_stats", "innodb_table_stats",
+    ]
 
-    /// - Parameter current: the database that a USE in the text selected, or nil if the session's database still applies.
+    /// - Parameter current: the database that a USE in the text selected, or nil if the session's database still
+    ///   applies.
     static func facts(of verb: Keyword, _ tokens: TokenBuffer, in current: [UInt8]?) -> SessionFacts {
         var facts: SessionFacts = []
         for index in changedTableIndices(of: verb, tokens) {
@@ -38,12 +42,15 @@ package enum SystemTables {
         switch verb {
         case .truncate, .alter: return [first]
         case .create: return tokens.hasWords("or", "replace", at: 1) ? [first] : []
-        case .drop, .rename: return [first] + tokens.indices.filter { tokens.isCharacter($0, ",") || tokens.word($0) == "to" }.map { $0 + 1 }
+        case .drop, .rename:
+            return [first]
+                + tokens.indices.filter { tokens.isCharacter($0, ",") || tokens.word($0) == "to" }.map { $0 + 1 }
         default: return []
         }
     }
 
     private static let objectTypeWords: Set<String> = [
-        "table", "tables", "view", "index", "event", "procedure", "function", "trigger", "database", "schema", "server", "package", "sequence",
+        "table", "tables", "view", "index", "event", "procedure", "function", "trigger", "database", "schema", "server",
+        "package", "sequence",
     ]
 }

@@ -7,7 +7,9 @@ package struct DynamicStatement: Sendable, Equatable {
 
     /// Returns nil if the names are unknown, or too many.
     init?(_ sql: [UInt8], mode: LexicalMode) {
-        guard let identifiers = SessionFunctions.identifiers(in: sql, mode: mode), identifiers.count <= Self.identifiersMax else { return nil }
+        guard let identifiers = SessionFunctions.identifiers(in: sql, mode: mode),
+            identifiers.count <= Self.identifiersMax
+        else { return nil }
         self.identifiers = identifiers
     }
 }

@@ -1,6 +1,7 @@
 /// A statement's effect on the locks of `GET_LOCK()`, as far as its text shows.
 package enum NamedLockUse: Equatable, Sendable {
-    /// The statement is one call. `name` is its argument if that is a literal. If `returnsResult`, the reply is the call's result.
+    /// The statement is one call. `name` is its argument if that is a literal. If `returnsResult`, the reply is the
+    /// call's result.
     case acquire(name: [UInt8]?, returnsResult: Bool)
     case release(name: [UInt8]?, returnsResult: Bool)
     case releaseAll
@@ -25,7 +26,8 @@ package enum NamedLockUse: Equatable, Sendable {
         guard tokens.word(0) != "set", tokens.isCharacter(2, "(") else { return nil }
         let end = tokens.indexAfterParentheses(2, in: tokens.indices)
         guard tokens.indices.count - end <= (tokens.word(end) == "as" ? 2 : 1) else { return nil }
-        let isLiteral = end > 4 && tokens.elements[3].kind == .string && (tokens.isCharacter(4, ",") || tokens.isCharacter(4, ")"))
+        let isLiteral =
+            end > 4 && tokens.elements[3].kind == .string && (tokens.isCharacter(4, ",") || tokens.isCharacter(4, ")"))
         let name = isLiteral ? tokens.elements[3].content : nil
         let returnsResult = tokens.word(0) == "select"
         switch (tokens.word(1), acquisitions) {

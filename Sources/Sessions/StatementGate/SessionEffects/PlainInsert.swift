@@ -1,4 +1,5 @@
-/// An INSERT that adds each row of its own text or fails, so that the AUTO_INCREMENT values cannot change which rows it touches.
+/// An INSERT that adds each row of its own text or fails, so that the AUTO_INCREMENT values cannot change which rows it
+/// touches.
 ///
 /// The text does not show whether the table has a trigger or is a view, or whether a called name is a stored function.
 package struct PlainInsert {
@@ -16,15 +17,19 @@ package struct PlainInsert {
     /// Returns nil for any other statement.
     package init?(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
         // The server may skip a version comment. In Oracle mode, a call needs no parenthesis.
-        guard kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID), !mode.isOracleMode, !sql.contains(Array("/*!".utf8)),
-            !sql.contains(Array("/*M!".utf8)), let tokens = TokenBuffer(sql, mode: mode), tokens.word(0) == "insert"
+        guard kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID), !mode.isOracleMode,
+            !sql.contains(Array("/*!".utf8)), !sql.contains(Array("/*M!".utf8)),
+            let tokens = TokenBuffer(sql, mode: mode), tokens.word(0) == "insert"
         else { return nil }
         var index = ["low_priority", "high_priority"].contains(tokens.word(1)) ? 2 : 1
         if tokens.word(index) == "into" { index += 1 }
-        guard !["ignore", "delayed"].contains(tokens.word(index)), let target = tokens.tableName(at: index) else { return nil }
+        guard !["ignore", "delayed"].contains(tokens.word(index)), let target = tokens.tableName(at: index) else {
+            return nil
+        }
         let rest = target.next..<tokens.indices.count
         let calls = rest.filter { tokens.elements[$0].isName && tokens.isCharacter($0 + 1, "(") }
-        guard !rest.contains(where: { Self.otherFormWords.contains(tokens.word($0)) }), !calls.contains(where: { tokens.isCharacter($0 - 1, ".") })
+        guard !rest.contains(where: { Self.otherFormWords.contains(tokens.word($0)) }),
+            !calls.contains(where: { tokens.isCharacter($0 - 1, ".") })
         else { return nil }
         database = target.database
         table = target.table
@@ -32,25 +37,34 @@ package struct PlainInsert {
         (self.tokens, self.rest) = (tokens, rest)
     }
 
-    /// Returns false if the text shows that every row generates the column's value, or that none does. An explicit value moves later generated ones.
+    /// Returns false if the text shows that every row generates the column's value, or that none does. An explicit
+    /// value moves later generated ones.
     ///
-    /// - Parameter isFirst: whether it is the table's first column. Invisible columns hide the place of any other in a row without a list of names.
+    /// - Parameter isFirst: whether it is the table's first column. Invisible columns hide the place of any other in a
+    ///   row without a list of names.
     package func mayMixExplicitValues(inColumn name: String, isFirst: Bool) -> Bool {
-        guard let keyword = tokens.topLevelIndices(rest).first, ["values", "value"].contains(tokens.word(keyword)) else { return true }
+        guard let keyword = tokens.topLevelIndices(rest).first, ["values", "value"].contains(tokens.word(keyword))
+        else { return true }
         let listed: [Range<Int>] = items(at: rest.lowerBound) ?? []
         let names: [String] = listed.map { $0.count == 1 ? tokens.name($0.lowerBound) : "" }
-        guard (names + [name]).allSatisfy({ !$0.isEmpty && $0 != "_rowid" && $0.allSatisfy(\.isASCII) }) else { return true }
+        guard (names + [name]).allSatisfy({ !$0.isEmpty && $0 != "_rowid" && $0.allSatisfy(\.isASCII) }) else {
+            return true
+        }
         let place: Int? = names.isEmpty ? (isFirst ? 0 : nil) : names.firstIndex(of: name.lowercased())
         if !names.isEmpty, place == nil { return false }
         let end: Int = tokens.topLevelIndices(rest).first { tokens.word($0) == "returning" } ?? rest.upperBound
-        let areGenerated: Set<Bool?> = Set(tokens.splitAtCommas(in: keyword + 1..<end).map { generatesValue(row: $0, at: place) })
+        let areGenerated: Set<Bool?> = Set(
+            tokens.splitAtCommas(in: keyword + 1..<end).map { generatesValue(row: $0, at: place) }
+        )
         return areGenerated != [true] && areGenerated != [false]
     }
 
     /// Returns nil if the text does not show it.
     private func generatesValue(row: Range<Int>, at place: Int?) -> Bool? {
         // Anything behind the parentheses, such as UNION, may add rows.
-        guard let values = items(at: row.lowerBound), tokens.indexAfterParentheses(row.lowerBound, in: row) == row.upperBound else { return nil }
+        guard let values = items(at: row.lowerBound),
+            tokens.indexAfterParentheses(row.lowerBound, in: row) == row.upperBound
+        else { return nil }
         if values.isEmpty { return true }
         guard let place, place < values.count, values[place].count == 1 else { return nil }
         let token: TokenBuffer.BufferedToken = tokens.elements[values[place].lowerBound]

@@ -1,4 +1,5 @@
-/// A statement that is one call of `GET_LOCK()` or `RELEASE_LOCK()` with constant arguments. It reads no table, and has no other effect.
+/// A statement that is one call of `GET_LOCK()` or `RELEASE_LOCK()` with constant arguments. It reads no table, and has
+/// no other effect.
 package enum PlainLockCall: Equatable, Sendable {
     package enum Reply: Sendable {
         case nothing, result
@@ -36,9 +37,12 @@ package enum PlainLockCall: Equatable, Sendable {
 
     /// Whether the tokens are `, <clock>, NULL`.
     private static func isTimeOrNull(_ range: Range<Int>, _ tokens: TokenBuffer) -> Bool {
-        guard range.count > 3, tokens.isCharacter(range.lowerBound, ","), tokens.isCharacter(range.upperBound - 2, ",") else { return false }
+        guard range.count > 3, tokens.isCharacter(range.lowerBound, ","), tokens.isCharacter(range.upperBound - 2, ",")
+        else { return false }
         return tokens.word(range.upperBound - 1) == "null"
-            && range.dropFirst().dropLast(2).allSatisfy { clockFunctions.contains(tokens.word($0)) || tokens.isNumber($0, or: "()") }
+            && range.dropFirst().dropLast(2).allSatisfy {
+                clockFunctions.contains(tokens.word($0)) || tokens.isNumber($0, or: "()")
+            }
     }
 }
 

@@ -1,11 +1,13 @@
 import ClusterModel
 
-/// Replaces the functions and tables that would describe a database connection by expressions that describe the client's session.
+/// Replaces the functions and tables that would describe a database connection by expressions that describe the
+/// client's session.
 package struct SessionFunctions {
     /// A statement that names one of these columns compares `CONNECTION_ID()` with the database's own IDs.
     private static let threadIDColumns: Set<String> = ["trx_mysql_thread_id", "processlist_id", "thread_id"]
     private static let selectListEnds: Set<String> = [
-        "from", "into", "where", "group", "having", "order", "limit", "union", "except", "intersect", "for", "lock", "window",
+        "from", "into", "where", "group", "having", "order", "limit", "union", "except", "intersect", "for", "lock",
+        "window",
     ]
     private static let wordsAfterTable: Set<String> = selectListEnds.union([
         "join", "inner", "cross", "left", "right", "natural", "straight_join", "on", "using",
@@ -31,7 +33,9 @@ package struct SessionFunctions {
 
     /// Returns the lowercase names that a parenthesis follows, which includes every called function.
     package static func calledNames(in sql: [UInt8], mode: LexicalMode) -> Set<String> {
-        TokenBuffer(sql, mode: mode).map { tokens in Set(tokens.indices.filter { tokens.isCharacter($0 + 1, "(") }.map(tokens.name)) } ?? []
+        TokenBuffer(sql, mode: mode).map { tokens in
+            Set(tokens.indices.filter { tokens.isCharacter($0 + 1, "(") }.map(tokens.name))
+        } ?? []
     }
 
     /// Returns `calledNames`, and the databases and packages that qualify them.
@@ -56,11 +60,14 @@ package struct SessionFunctions {
         guard !kind.isKill, let tokens = TokenBuffer(sql, mode: mode) else { return nil }
         // A definition must keep the functions, which later statements evaluate.
         let isDDL: Bool = kind.classes.contains(.tableDefinition)
-        let definition: Int? = isDDL ? tokens.indices.first { ["create", "alter", "execute", "prepare"].contains(tokens.word($0)) } : nil
+        let definition: Int? =
+            isDDL ? tokens.indices.first { ["create", "alter", "execute", "prepare"].contains(tokens.word($0)) } : nil
         let editable: Range<Int> = 0..<(definition ?? tokens.indices.count)
         if let query = showProcessList(tokens) { return Array(query.utf8) }
         var functions = self
-        if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) { functions.sessionID = threadID }
+        if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) {
+            functions.sessionID = threadID
+        }
         var edits = tokens.firstStatement.clamped(to: editable).flatMap { functions.edits(at: $0, tokens) }
         // A later statement of the text reads the counts of its own predecessor.
         functions.counts = [:]
@@ -68,7 +75,8 @@ package struct SessionFunctions {
         guard !edits.isEmpty else { return nil }
         edits += Self.aliases(sql, tokens, changedOffsets: edits.map(\.range.lowerBound))
         var result = sql
-        for (_, edit) in edits.enumerated().sorted(by: { ($0.1.range.lowerBound, $0.0) > ($1.1.range.lowerBound, $1.0) }) {
+        for (_, edit) in edits.enumerated().sorted(by: { ($0.1.range.lowerBound, $0.0) > ($1.1.range.lowerBound, $1.0) }
+        ) {
             result.replaceSubrange(edit.range, with: edit.text)
         }
         return result
@@ -89,61 +97,90 @@ package struct SessionFunctions {
         if tokens.isCall(index, of: word), tokens.isCharacter(index + 2, ")") {
             let call = tokens.nameOffset(index)..<tokens.elements[index + 2].endOffset
             if word == "connection_id", let sessionID { return [Edit(call, "CAST(\(sessionID) AS UNSIGNED)".utf8)] }
-            if word.hasPrefix("row_") || word.hasPrefix("found_"), let count = counts[word] { return [Edit(call, "CAST(\(count) AS SIGNED)".utf8)] }
+            if word.hasPrefix("row_") || word.hasPrefix("found_"), let count = counts[word] {
+                return [Edit(call, "CAST(\(count) AS SIGNED)".utf8)]
+            }
         }
         if tokens.isCall(index, of: "is_used_lock"), let lockHolders {
             let start = tokens.nameOffset(index)
             let end = tokens.elements[tokens.indexAfterParentheses(index + 1, in: tokens.indices) - 1].endOffset
             let cases = lockHolders.sorted { $0.key < $1.key }.map { " WHEN \($0.key) THEN \($0.value)" }.joined()
-            // The argument may be a parameter, so it must occur once. A holder that is no client's session is reported as 1.
-            return [Edit(start..<start, "(CASE IFNULL(".utf8), Edit(end..<end, ",0) WHEN 0 THEN NULL\(cases) ELSE 1 END)".utf8)]
+            // The argument may be a parameter, so it must occur once. A holder that is no client's session is reported
+            // as 1.
+            return [
+                Edit(start..<start, "(CASE IFNULL(".utf8),
+                Edit(end..<end, ",0) WHEN 0 THEN NULL\(cases) ELSE 1 END)".utf8),
+            ]
         }
         if tokens.elements[index].kind == .systemVariable {
             let last = ["session", "local"].contains(tokens.name(index + 1)) ? index + 3 : index + 1
             guard tokens.name(last).hasSuffix("_count"), let count = counts[tokens.name(last)] else { return [] }
-            return [Edit(tokens.nameOffset(index + 1) - "@@".utf8.count..<tokens.elements[last].endOffset, " CAST(\(count) AS SIGNED)".utf8)]
+            return [
+                Edit(
+                    tokens.nameOffset(index + 1) - "@@".utf8.count..<tokens.elements[last].endOffset,
+                    " CAST(\(count) AS SIGNED)".utf8
+                )
+            ]
         }
-        guard let processList, tokens.name(index) == "information_schema", tokens.isCharacter(index + 1, "."), tokens.name(index + 2) == "processlist"
+        guard let processList, tokens.name(index) == "information_schema", tokens.isCharacter(index + 1, "."),
+            tokens.name(index + 2) == "processlist"
         else { return [] }
         let start = tokens.nameOffset(index)
         let table = tokens.elements[index + 2]
         // A column that is qualified by the table loses the database's name.
         if tokens.isCharacter(index + 3, ".") { return [Edit(start..<tokens.nameOffset(index + 2), [])] }
         let hasAlias = !tokens.name(index + 3).isEmpty && !Self.wordsAfterTable.contains(tokens.word(index + 3))
-        return [Edit(start..<table.endOffset, Array(processList.utf8) + (hasAlias ? [] : [UInt8(ascii: " ")] + table.content))]
+        return [
+            Edit(
+                start..<table.endOffset,
+                Array(processList.utf8) + (hasAlias ? [] : [UInt8(ascii: " ")] + table.content)
+            )
+        ]
     }
 
     private func showProcessList(_ tokens: TokenBuffer) -> String? {
         let isFull = tokens.word(1) == "full"
-        guard let processList, tokens.word(0) == "show", tokens.indices.count == (isFull ? 3 : 2), tokens.word(isFull ? 2 : 1) == "processlist" else {
+        guard let processList, tokens.word(0) == "show", tokens.indices.count == (isFull ? 3 : 2),
+            tokens.word(isFull ? 2 : 1) == "processlist"
+        else {
             return nil
         }
         return """
-            SELECT ID AS Id, USER AS `User`, HOST AS `Host`, DB AS db, COMMAND AS Command, TIME AS `Time`, STATE AS State, \
-            \(isFull ? "INFO" : "LEFT(INFO, 100)") AS Info, PROGRESS AS Progress FROM \(processList) AS p LIMIT \(UInt32.max)
+            SELECT ID AS Id, USER AS `User`, HOST AS `Host`, DB AS db, COMMAND AS Command, TIME AS `Time`, STATE AS \
+            State, \(isFull ? "INFO" : "LEFT(INFO, 100)") AS Info, PROGRESS AS Progress FROM \(processList) AS p LIMIT \
+            \(UInt32.max)
             """
     }
 
-    /// The server names a result column after its expression, so a changed expression gets its original text as an alias.
+    /// The server names a result column after its expression, so a changed expression gets its original text as an
+    /// alias.
     private static func aliases(_ sql: [UInt8], _ tokens: TokenBuffer, changedOffsets: [Int]) -> [Edit] {
         guard tokens.word(0) == "select" else { return [] }
         var first = 1
-        while ["all", "distinct", "high_priority", "straight_join"].contains(tokens.word(first)) || tokens.word(first).hasPrefix("sql_") {
+        while ["all", "distinct", "high_priority", "straight_join"].contains(tokens.word(first))
+            || tokens.word(first).hasPrefix("sql_")
+        {
             first += 1
         }
         let clauses = tokens.topLevelIndices(first..<tokens.indices.count)
-        let end = clauses.first { selectListEnds.contains(tokens.word($0)) || tokens.isCharacter($0, ";") } ?? tokens.indices.count
+        let end =
+            clauses.first { selectListEnds.contains(tokens.word($0)) || tokens.isCharacter($0, ";") }
+            ?? tokens.indices.count
         return tokens.splitAtCommas(in: first..<end).compactMap { item in
             let last = item.upperBound - 1
             let range = tokens.elements[item.lowerBound - 1].endOffset..<tokens.elements[item.upperBound - 1].endOffset
             // Any other last token could be an alias already.
             let lacksAlias =
-                tokens.isCharacter(last, ")") || tokens.elements[last].kind == .number || ["null", "true", "false"].contains(tokens.word(last))
+                tokens.isCharacter(last, ")") || tokens.elements[last].kind == .number
+                || ["null", "true", "false"].contains(tokens.word(last))
                 || tokens.elements[last - 1].kind == .systemVariable
             guard lacksAlias, changedOffsets.contains(where: range.contains) else { return nil }
             let text = sql[range].drop(while: isWhitespace)
             guard text.count <= aliasBytesMax, text.allSatisfy({ $0 < 0x80 && $0 != 0 }) else { return nil }
-            return Edit(range.upperBound..<range.upperBound, " AS \(Quoting.identifier(String(decoding: text, as: UTF8.self)))".utf8)
+            return Edit(
+                range.upperBound..<range.upperBound,
+                " AS \(Quoting.identifier(String(decoding: text, as: UTF8.self)))".utf8
+            )
         }
     }
 }

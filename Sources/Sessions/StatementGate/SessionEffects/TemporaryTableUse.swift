@@ -13,13 +13,16 @@ package enum TemporaryTableUse: Equatable, Sendable {
 
     /// - Parameter database: the session's current database.
     package init(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode, database: [UInt8]?) {
-        guard let tokens = TokenBuffer(sql, mode: mode), !tokens.indices.contains(where: { tokens.word($0) == "rename" }),
+        guard let tokens = TokenBuffer(sql, mode: mode),
+            !tokens.indices.contains(where: { tokens.word($0) == "rename" }),
             kind.sessionFacts.isDisjoint(with: .executesPrepared)
         else {
             self = .unknown
             return
         }
-        func table(at index: Int) -> Table? { tokens.tableName(at: index).map { Table(database: $0.database ?? database, name: $0.table) } }
+        func table(at index: Int) -> Table? {
+            tokens.tableName(at: index).map { Table(database: $0.database ?? database, name: $0.table) }
+        }
         let isTemporary = kind.sessionFacts.contains(.temporaryTable)
         var first = 1
         while ["or", "replace", "temporary"].contains(tokens.word(first)) { first += 1 }

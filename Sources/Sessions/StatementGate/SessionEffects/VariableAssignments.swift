@@ -5,12 +5,14 @@ package struct VariableAssignments: Sendable, Equatable {
 
     /// Setting one name of a pair sets the other.
     private static let synonyms = [
-        "transaction_isolation": isolation, "transaction_read_only": accessMode, "character_set_connection": "collation_connection",
-        "character_set_server": "collation_server", "storage_engine": "default_storage_engine", "tmp_memory_table_size": "tmp_table_size",
+        "transaction_isolation": isolation, "transaction_read_only": accessMode,
+        "character_set_connection": "collation_connection", "character_set_server": "collation_server",
+        "storage_engine": "default_storage_engine", "tmp_memory_table_size": "tmp_table_size",
     ]
     /// Statements use these values up or change them, so they mean nothing on another connection.
     private static let consumedNames: Set<String> = [
-        "insert_id", "last_insert_id", "identity", "rand_seed1", "rand_seed2", "character_set_database", "collation_database",
+        "insert_id", "last_insert_id", "identity", "rand_seed1", "rand_seed2", "character_set_database",
+        "collation_database",
     ]
     /// The server does not return these values in a form that can be assigned.
     private static let unreadableNames: Set<String> = ["timestamp", "system_versioning_asof", "role"]
@@ -20,19 +22,22 @@ package struct VariableAssignments: Sendable, Equatable {
     package private(set) var names: Set<String> = []
     /// Whether the text is a SET of literals, which has the same effect on any connection.
     package private(set) var isConstant = true
-    /// Whether a plain COMMIT or ROLLBACK may now chain or disconnect. The node routes and replays them by their text, so it must not
-    /// move such a session to another connection.
+    /// Whether a plain COMMIT or ROLLBACK may now chain or disconnect. The node routes and replays them by their text,
+    /// so it must not move such a session to another connection.
     private var changesCompletion: Bool = false
 
     package init() {}
 
     /// Whether another connection can be given the same values.
     package var isCopyable: Bool {
-        !changesCompletion && names.isDisjoint(with: Self.consumedNames) && (isConstant || names.isDisjoint(with: Self.unreadableNames))
+        !changesCompletion && names.isDisjoint(with: Self.consumedNames)
+            && (isConstant || names.isDisjoint(with: Self.unreadableNames))
     }
 
     /// Whether a new value of the variable is known without further reading.
-    package func explainsChange(of name: String) -> Bool { name == "autocommit" || names.contains(Self.canonicalName(name)) }
+    package func explainsChange(of name: String) -> Bool {
+        name == "autocommit" || names.contains(Self.canonicalName(name))
+    }
 
     /// Adds variables that the server has reported as changed, although the text does not name them.
     package mutating func addHidden(_ names: [String]) { for name in names { add(name, literal: nil) } }
@@ -48,7 +53,9 @@ package struct VariableAssignments: Sendable, Equatable {
         let name = Self.canonicalName(name)
         if Self.changesCompletion(name, to: literal) { changesCompletion = true }
         // The access mode is read back, because the node must know its value.
-        if name == "autocommit" || name == Self.accessMode || !Self.isConstant(literal, for: name) { isConstant = false }
+        if name == "autocommit" || name == Self.accessMode || !Self.isConstant(literal, for: name) {
+            isConstant = false
+        }
         if name != "autocommit", !name.hasPrefix("session_track_s") { names.insert(name) }
     }
 

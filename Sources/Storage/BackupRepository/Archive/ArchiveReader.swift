@@ -42,7 +42,8 @@ package struct ArchiveReader {
 
     private func makeFetcher(avoiding avoided: Segment?) -> SegmentFetcher {
         var index: SegmentIndex = SegmentIndex(history)
-        return SegmentFetcher(history, after: position.sequence, through: history.end.sequence) { sequence throws(OperationFailure) in
+        return SegmentFetcher(history, after: position.sequence, through: history.end.sequence) {
+            sequence throws(OperationFailure) in
             try index.segment(after: sequence, avoiding: avoided)
         }
     }
@@ -60,7 +61,9 @@ package struct ArchiveReader {
             // Another segment may have the same transactions as one that cannot be read.
             let avoided: Segment? = pausesMs.count.isMultiple(of: 2) ? nil : lost?.segment
             let found: (segment: Segment, failure: OperationFailure)? = try read(
-                from: (try? prefetched.take()?.value()) ?? makeFetcher(avoiding: avoided), body)
+                from: (try? prefetched.take()?.value()) ?? makeFetcher(avoiding: avoided),
+                body
+            )
             if isStopped || position.sequence >= history.end.sequence { return isStopped }
             if stuckAt != position {
                 stuckAt = position
@@ -76,19 +79,26 @@ package struct ArchiveReader {
     /// Reads consecutive segments completely.
     mutating func read(_ segments: [Segment], _ body: Body) throws(OperationFailure) {
         var rest: ArraySlice<Segment> = segments[...]
-        let fetcher: SegmentFetcher = SegmentFetcher(history, after: position.sequence, through: .max) { _ in rest.popFirst() }
+        let fetcher: SegmentFetcher = SegmentFetcher(history, after: position.sequence, through: .max) { _ in
+            rest.popFirst()
+        }
         if let lost = try read(from: fetcher, body) { throw lost.failure }
     }
 
     private var gap: OperationFailure {
         OperationFailure(
             .missing,
-            "transactions after \(position) are missing from \(history.repository.location); --to-gtid \(position) restores what precedes them")
+            """
+            transactions after \(position) are missing from \(history.repository.location); --to-gtid \(position) \
+            restores what precedes them
+            """
+        )
     }
 
     /// Returns a segment that could not be read, and of which `body` has received nothing.
-    private mutating func read(from fetcher: SegmentFetcher, _ body: Body) throws(OperationFailure) -> (segment: Segment, failure: OperationFailure)?
-    {
+    private mutating func read(from fetcher: SegmentFetcher, _ body: Body) throws(OperationFailure) -> (
+        segment: Segment, failure: OperationFailure
+    )? {
         while !isStopped, let part = try fetcher.next() {
             let bytes: [UInt8]
             do throws(OperationFailure) { bytes = try part.bytes.value() } catch {
@@ -100,31 +110,44 @@ package struct ArchiveReader {
         return nil
     }
 
-    private mutating func read(_ bytes: [UInt8], part: Int, of segment: Segment, _ body: Body) throws(OperationFailure) {
+    private mutating func read(_ bytes: [UInt8], part: Int, of segment: Segment, _ body: Body) throws(OperationFailure)
+    {
         if part == 0 {
             tracker = GroupTracker()
             if let environment = segment.environment { _ = try body(.environment(environment)) }
         }
         var splitter: EventSplitter = splitter
-        try splitter.feed(part == 0 ? Array(bytes.dropFirst(ArchiveWriter.magic.count)) : bytes) { event throws(OperationFailure) in
+        try splitter.feed(part == 0 ? Array(bytes.dropFirst(ArchiveWriter.magic.count)) : bytes) {
+            event throws(OperationFailure) in
             if !isStopped { try read(event, of: segment, body) }
         }
         self.splitter = splitter
         guard part == segment.partCount - 1, !isStopped else { return }
         guard splitter.isBetweenEvents, tracker.openGroup == nil, position.gtid == segment.last else {
-            throw OperationFailure(.damaged, "the object \(segment.name) does not have the transactions that its name states")
+            throw OperationFailure(
+                .damaged,
+                "the object \(segment.name) does not have the transactions that its name states"
+            )
         }
     }
 
-    private mutating func read(_ event: UnsafeRawBufferPointer, of segment: Segment, _ body: Body) throws(OperationFailure) {
+    private mutating func read(_ event: UnsafeRawBufferPointer, of segment: Segment, _ body: Body)
+        throws(OperationFailure)
+    {
         let step: EventStep = try tracker.step(event)
         if step == .formatDescription { return _ = try body(.format(event)) }
         if case .groupBegan(let gtid) = step {
             isSkipping = gtid.sequence <= position.sequence
             let isExpected: Bool =
                 isSkipping
-                ? gtid.sequence < position.sequence || gtid == position.gtid || position.gtid?.serverID == 0 : position.isFollowed(by: gtid)
-            guard isExpected else { throw OperationFailure(.damaged, "the object \(segment.name) has \(gtid), which does not continue \(position)") }
+                ? gtid.sequence < position.sequence || gtid == position.gtid || position.gtid?.serverID == 0
+                : position.isFollowed(by: gtid)
+            guard isExpected else {
+                throw OperationFailure(
+                    .damaged,
+                    "the object \(segment.name) has \(gtid), which does not continue \(position)"
+                )
+            }
             // A client can set its session's time to the future.
             let time: Moment = min(Moment(seconds: Int(EventHeader(event)?.timestamp ?? 0)), segment.time)
             if !isSkipping { isStopped = try !body(.begin(gtid, time)) }
@@ -140,6 +163,9 @@ package struct ArchiveReader {
 extension ArchiveReader {
     /// Begins with a segment, whose predecessor's GTID is not known.
     init(_ history: History, from segment: Segment) {
-        self.init(history, after: Position(segment.first > 1 ? GTID(domain: 0, server: 0, sequence: segment.first - 1) : nil))
+        self.init(
+            history,
+            after: Position(segment.first > 1 ? GTID(domain: 0, server: 0, sequence: segment.first - 1) : nil)
+        )
     }
 }

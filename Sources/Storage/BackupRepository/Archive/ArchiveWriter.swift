@@ -27,7 +27,9 @@ package final class ArchiveWriter {
     /// - Parameter binlogStart: the beginning of one of the server's binlog files, which has its format description.
     package init(_ history: History, binlogStart: [UInt8]) throws(OperationFailure) {
         let format: FormatDescription? = binlogStart.dropFirst(Self.magic.count).withUnsafeBytes { bytes in
-            EventHeader(bytes).flatMap { try? FormatDescription(event: .init(rebasing: bytes.prefix($0.eventBytes)), checksum: Digests.crc32) }
+            EventHeader(bytes).flatMap {
+                try? FormatDescription(event: .init(rebasing: bytes.prefix($0.eventBytes)), checksum: Digests.crc32)
+            }
         }
         guard let format else { throw .transient("the binlog has no format description yet") }
         self.history = history
@@ -42,11 +44,14 @@ package final class ArchiveWriter {
         do throws(OperationFailure) { recorded = try history.lastEnvironment.map(history.environment) } catch {
             guard error.isLostObject else { throw error }
         }
-        newEnvironment = recorded?.fields == Fields.decode(Fields.encode(environment.fields)) ? nil : (environment, epoch)
+        newEnvironment =
+            recorded?.fields == Fields.decode(Fields.encode(environment.fields)) ? nil : (environment, epoch)
     }
 
     /// Changes to format 2, unless a segment is partly stored. Call it only if every node can read that format.
-    package func upgrade() throws(OperationFailure) { if history.format == .first, unfinished == nil { try history.upgrade() } }
+    package func upgrade() throws(OperationFailure) {
+        if history.format == .first, unfinished == nil { try history.upgrade() }
+    }
 
     /// - Parameter events: complete events that continue the earlier ones.
     package func append(_ events: [UInt8]) throws(OperationFailure) {
@@ -55,7 +60,9 @@ package final class ArchiveWriter {
             switch try tracker.step(event) {
             case .formatDescription, .ignored: return
             case .groupBegan(let gtid):
-                guard last.isFollowed(by: gtid) else { throw OperationFailure("the log continues with \(gtid) after \(last)") }
+                guard last.isFollowed(by: gtid) else {
+                    throw OperationFailure("the log continues with \(gtid) after \(last)")
+                }
                 if newEnvironment != nil { try changeEnvironment(before: gtid) }
                 let isEarly: Bool = Int(EventHeader(event)?.timestamp ?? 0) < earliestCommit.seconds
                 if isEarly { buffer += Self.stamped(event, earliestCommit) } else { buffer += event }
@@ -81,7 +88,15 @@ package final class ArchiveWriter {
         guard let time else { return }
         earliestCommit = Moment(seconds: time.seconds + 1)
         let isAwaited: Bool = awaited.map { $0 <= time && $0 > history.markTime } ?? false
-        guard marks.isDue(at: time, lastMark: history.markTime, hasWritten: hasWritten, isAwaited: isAwaited, format: history.format) else { return }
+        guard
+            marks.isDue(
+                at: time,
+                lastMark: history.markTime,
+                hasWritten: hasWritten,
+                isAwaited: isAwaited,
+                format: history.format
+            )
+        else { return }
         try history.mark(time)
     }
 
@@ -93,7 +108,9 @@ package final class ArchiveWriter {
     }
 
     private func changeEnvironment(before gtid: GTID) throws(OperationFailure) {
-        guard let (environment, epoch) = newEnvironment, history.format == .second, gtid.epoch >= epoch || history.lastEnvironment == nil else {
+        guard let (environment, epoch) = newEnvironment, history.format == .second,
+            gtid.epoch >= epoch || history.lastEnvironment == nil
+        else {
             return
         }
         try storeCompleteTransactions(currentAt: nil)
@@ -127,8 +144,13 @@ package final class ArchiveWriter {
     private func newSegment() -> Segment {
         let first: UInt64 = history.end.sequence + 1
         return Segment(
-            level: history.format == .first ? nil : 0, first: first, last: GTID(domain: 0, server: 0, sequence: first), time: .now, bytes: 0,
-            environment: history.lastEnvironment)
+            level: history.format == .first ? nil : 0,
+            first: first,
+            last: GTID(domain: 0, server: 0, sequence: first),
+            time: .now,
+            bytes: 0,
+            environment: history.lastEnvironment
+        )
     }
 
     private func store(_ count: Int, isFirst: Bool, as name: String) throws(OperationFailure) {

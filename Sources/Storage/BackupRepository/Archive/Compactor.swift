@@ -20,7 +20,9 @@ struct Compactor {
             let isSmall: Bool = segment.partCount == 1 && segment.bytes <= smallBytesMax
             if let first = run.first, let last = run.last {
                 let continues: Bool = (first.first...last.last.sequence + 1).contains(segment.first)
-                if !isSmall || !continues || segment.environment != first.environment || bytes + segment.bytes > runBytesMax {
+                if !isSmall || !continues || segment.environment != first.environment
+                    || bytes + segment.bytes > runBytesMax
+                {
                     runs.append(run)
                     run = []
                 }
@@ -41,7 +43,9 @@ struct Compactor {
             var isLast: Bool = false
             while !isLast {
                 let page: (names: [String], isLast: Bool) = try history.repository.page(
-                    of: history.path(Segment.directory(ofLevel: level)), after: Segment.listingStart(after: progress[level] ?? 0))
+                    of: history.path(Segment.directory(ofLevel: level)),
+                    after: Segment.listingStart(after: progress[level] ?? 0)
+                )
                 let runs: [[Segment]] = Self.closedRuns(of: page.names.compactMap { Segment(name: $0, level: level) })
                 for run in runs {
                     guard !isCancelled() else { return }
@@ -69,10 +73,18 @@ struct Compactor {
         guard run.count > 1, let first = run.first, let last = run.last else { return }
         let bytes: [UInt8] = try binlog(of: run, history)
         let merged: Segment = Segment(
-            level: level, first: first.first, last: last.last, time: run.map(\.time).max() ?? last.time, completeAt: last.completeAt,
-            bytes: bytes.count, environment: first.environment)
+            level: level,
+            first: first.first,
+            last: last.last,
+            time: run.map(\.time).max() ?? last.time,
+            completeAt: last.completeAt,
+            bytes: bytes.count,
+            environment: first.environment
+        )
         try history.repository.write(history.path(merged.name), bytes[...])
-        guard try history.repository.read(history.path(merged.name)) == bytes else { throw OperationFailure("the store has altered \(merged.name)") }
+        guard try history.repository.read(history.path(merged.name)) == bytes else {
+            throw OperationFailure("the store has altered \(merged.name)")
+        }
         do throws(OperationFailure) { try history.repository.remove(run.map { history.path($0.name) }) } catch {
             // Retention deletes them once the store allows it.
             guard error.objectFault == .refused else { throw error }
@@ -88,7 +100,8 @@ struct Compactor {
             case .format(let event): if bytes.isEmpty { bytes = ArchiveWriter.magic + event }
             case .begin(_, let time): commitTime = time
             case .event(let event):
-                // A reader limits a transaction's time by that of its segment, and the merged segment must keep this limit.
+                // A reader limits a transaction's time by that of its segment, and the merged segment must keep this
+                // limit.
                 if let time = commitTime.take() { bytes += ArchiveWriter.stamped(event, time) } else { bytes += event }
             case .environment, .end: break
             }

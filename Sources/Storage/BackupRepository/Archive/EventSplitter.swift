@@ -10,14 +10,19 @@ package struct EventSplitter {
 
     var isBetweenEvents: Bool { rest.isEmpty }
 
-    package mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void) throws(OperationFailure) {
+    package mutating func feed(_ bytes: [UInt8], _ body: (UnsafeRawBufferPointer) throws(OperationFailure) -> Void)
+        throws(OperationFailure)
+    {
         if rest.isEmpty { rest = bytes } else { rest += bytes }
         let used = rest.withUnsafeBytes { all in
             Result { () throws(OperationFailure) -> Int in
                 var offset = 0
-                while let header = EventHeader(.init(rebasing: all[offset...])), header.eventBytes <= all.count - offset {
+                while let header = EventHeader(.init(rebasing: all[offset...])), header.eventBytes <= all.count - offset
+                {
                     let event = UnsafeRawBufferPointer(rebasing: all[offset..<offset + header.eventBytes])
-                    guard verifyChecksum(event: event, Digests.crc32) else { throw OperationFailure("an event of the log has a wrong checksum") }
+                    guard verifyChecksum(event: event, Digests.crc32) else {
+                        throw OperationFailure("an event of the log has a wrong checksum")
+                    }
                     try body(event)
                     offset += header.eventBytes
                 }
@@ -30,6 +35,8 @@ package struct EventSplitter {
 
 extension GroupTracker {
     mutating func step(_ event: UnsafeRawBufferPointer) throws(OperationFailure) -> EventStep {
-        do throws(BinlogError) { return try received(event) } catch { throw OperationFailure("the log is damaged: \(error)") }
+        do throws(BinlogError) { return try received(event) } catch {
+            throw OperationFailure("the log is damaged: \(error)")
+        }
     }
 }

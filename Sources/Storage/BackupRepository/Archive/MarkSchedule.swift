@@ -9,7 +9,9 @@ struct MarkSchedule {
     private var lastWrite: Moment?
 
     /// Call this for each flush, and write a mark if it returns true.
-    mutating func isDue(at time: Moment, lastMark: Moment, hasWritten: Bool, isAwaited: Bool, format: Repository.Format) -> Bool {
+    mutating func isDue(at time: Moment, lastMark: Moment, hasWritten: Bool, isAwaited: Bool, format: Repository.Format)
+        -> Bool
+    {
         if hasWritten { lastWrite = time }
         if hasWritten || isAwaited { quietSeconds = Self.intervalSecondsMin }
         // Segments of format 1 do not say up to when they are complete, and its slaves take a minute for a stall.
@@ -17,7 +19,9 @@ struct MarkSchedule {
         // The clock may have been set back.
         let sinceMark: Int = abs(time.seconds - lastMark.seconds)
         if isAwaited || sinceMark >= longest { return true }
-        guard min(sinceMark, lastWrite.map { abs(time.seconds - $0.seconds) } ?? .max) >= quietSeconds else { return false }
+        guard min(sinceMark, lastWrite.map { abs(time.seconds - $0.seconds) } ?? .max) >= quietSeconds else {
+            return false
+        }
         quietSeconds = min(2 * quietSeconds, longest)
         return true
     }

@@ -37,8 +37,8 @@ struct Segment: Hashable, Sendable {
     var name: String {
         guard let level else { return nameOfEarlierPart(partCount - 1).dropLast(3) + "\(last).\(time.seconds).zst" }
         let words: [String] = [
-            padded(last.sequence, 20), "\(last)", padded(first, 20), upload, "\(partCount)", "\(bytes)", "\(time.seconds)", "\(completeAt.seconds)",
-            environment ?? "-", "zst",
+            padded(last.sequence, 20), "\(last)", padded(first, 20), upload, "\(partCount)", "\(bytes)",
+            "\(time.seconds)", "\(completeAt.seconds)", environment ?? "-", "zst",
         ]
         return Self.directory(ofLevel: level) + "/" + words.joined(separator: ".")
     }
@@ -50,22 +50,36 @@ extension Segment {
     /// Returns nil for any name but that of a final part.
     init?(name: String, level: Int?) {
         let words: [String] = name.utf8.split(separator: UInt8(ascii: ".")).map { String(decoding: $0, as: UTF8.self) }
-        func moment(_ index: Int) -> Moment? { Int(words[index]).flatMap { abs($0 >> 34) < 2 ? Moment(seconds: $0) : nil } }
+        func moment(_ index: Int) -> Moment? {
+            Int(words[index]).flatMap { abs($0 >> 34) < 2 ? Moment(seconds: $0) : nil }
+        }
         if level == nil {
-            guard words.count == 6, let first = UInt64(words[0]), let part = UInt32(words[2]), let last = GTID(words[3]), let time = moment(4) else {
+            guard words.count == 6, let first = UInt64(words[0]), let part = UInt32(words[2]),
+                let last = GTID(words[3]), let time = moment(4)
+            else {
                 return nil
             }
             self.init(level: nil, first: first, last: last, time: time, upload: words[1], partCount: Int(part) + 1)
         } else {
-            guard words.count == 10, let last = GTID(words[1]), let first = UInt64(words[2]), let partCount = Int(words[4]),
-                let bytes = Int(words[5]), let time = moment(6), let completeAt = moment(7)
+            guard words.count == 10, let last = GTID(words[1]), let first = UInt64(words[2]),
+                let partCount = Int(words[4]), let bytes = Int(words[5]), let time = moment(6),
+                let completeAt = moment(7)
             else { return nil }
             self.init(
-                level: level, first: first, last: last, time: time, completeAt: completeAt, bytes: bytes,
-                environment: words[8] == "-" ? nil : words[8], upload: words[3], partCount: partCount)
+                level: level,
+                first: first,
+                last: last,
+                time: time,
+                completeAt: completeAt,
+                bytes: bytes,
+                environment: words[8] == "-" ? nil : words[8],
+                upload: words[3],
+                partCount: partCount
+            )
         }
         // A copy that a file manager has made has nearly the same name.
-        guard first > 0, first <= last.sequence, (1...1_000_000).contains(partCount), (0..<1 << 50).contains(bytes), self.name.hasSuffix("/" + name)
+        guard first > 0, first <= last.sequence, (1...1_000_000).contains(partCount), (0..<1 << 50).contains(bytes),
+            self.name.hasSuffix("/" + name)
         else { return nil }
     }
 }
@@ -89,8 +103,8 @@ struct Mark: Sendable {
 
     init?(name: String) {
         let words: [Substring] = name.split(separator: ".")
-        guard words.count == 6, words[5] == "zst", words[2] == "-" || GTID(words[2]) != nil, let seconds = Int(words[3]),
-            (0...Self.secondsMax).contains(seconds)
+        guard words.count == 6, words[5] == "zst", words[2] == "-" || GTID(words[2]) != nil,
+            let seconds = Int(words[3]), (0...Self.secondsMax).contains(seconds)
         else { return nil }
         position = Position(GTID(words[2]))
         time = Moment(seconds: seconds)

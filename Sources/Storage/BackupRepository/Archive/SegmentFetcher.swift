@@ -22,7 +22,12 @@ final class SegmentFetcher: @unchecked Sendable {
     private var hasMore: Bool = true
 
     /// - Parameter findSegment: returns a segment that continues a sequence number.
-    init(_ history: History, after sequence: UInt64, through end: UInt64, findSegment: @escaping (UInt64) throws(OperationFailure) -> Segment?) {
+    init(
+        _ history: History,
+        after sequence: UInt64,
+        through end: UInt64,
+        findSegment: @escaping (UInt64) throws(OperationFailure) -> Segment?
+    ) {
         self.history = history
         self.end = end
         self.findSegment = findSegment
@@ -36,7 +41,9 @@ final class SegmentFetcher: @unchecked Sendable {
     }
 
     func request(partsMax: Int) throws(OperationFailure) {
-        while hasMore, requested.count < partsMax, requested.reduce(0, { $0 + $1.segment.bytes / $1.segment.partCount }) < Self.bytesMax {
+        while hasMore, requested.count < partsMax,
+            requested.reduce(0, { $0 + $1.segment.bytes / $1.segment.partCount }) < Self.bytesMax
+        {
             // `next` passes a failure on.
             _ = try? requested.dropLast(Self.requestsMax - 1).last?.bytes.value()
             try requestPart()

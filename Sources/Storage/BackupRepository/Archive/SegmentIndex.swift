@@ -21,8 +21,11 @@ struct SegmentIndex {
     init(_ history: History) { self.history = history }
 
     /// Returns a segment that has the transaction after a sequence number, or nil if none is listed.
-    mutating func segment(after sequence: UInt64, avoiding avoided: Segment? = nil) throws(OperationFailure) -> Segment? {
-        func continues(_ segment: Segment) -> Bool { segment.first - 1 <= sequence && segment.last.sequence > sequence && segment != avoided }
+    mutating func segment(after sequence: UInt64, avoiding avoided: Segment? = nil) throws(OperationFailure) -> Segment?
+    {
+        func continues(_ segment: Segment) -> Bool {
+            segment.first - 1 <= sequence && segment.last.sequence > sequence && segment != avoided
+        }
         for level in Segment.levels.reversed() {
             try advance(level, past: sequence)
             if let segment = listings[level].segments.first(where: continues) { return segment }
@@ -35,15 +38,22 @@ struct SegmentIndex {
         listings[level].segments = listings[level].segments.drop { $0.last.sequence <= sequence }
         while listings[level].segments.isEmpty, !listings[level].isComplete {
             let start: String = max(listings[level].reached, Segment.listingStart(after: sequence))
-            let page: (names: [String], isLast: Bool) = try history.repository.page(of: history.path(Segment.directory(ofLevel: level)), after: start)
+            let page: (names: [String], isLast: Bool) = try history.repository.page(
+                of: history.path(Segment.directory(ofLevel: level)),
+                after: start
+            )
             listings[level] = Listing(
-                segments: page.names.compactMap { Segment(name: $0, level: level) }[...], reached: page.names.last ?? start, isComplete: page.isLast)
+                segments: page.names.compactMap { Segment(name: $0, level: level) }[...],
+                reached: page.names.last ?? start,
+                isComplete: page.isLast
+            )
         }
     }
 
     private mutating func advanceOldSegments(past sequence: UInt64) throws(OperationFailure) {
         let current: UInt64 = (sequence + 1) / Segment.sequencesPerDirectory
-        var directories: ArraySlice<UInt64> = if let oldDirectories { oldDirectories } else { try history.oldDirectories()[...] }
+        var directories: ArraySlice<UInt64> =
+            if let oldDirectories { oldDirectories } else { try history.oldDirectories()[...] }
         let due: ArraySlice<UInt64> = directories.prefix { $0 <= current }
         directories.removeFirst(due.count)
         // A segment can reach from one directory into later ones, and a former master's can overlap it.
@@ -54,8 +64,8 @@ struct SegmentIndex {
 }
 
 extension History {
-    /// Whether the store lists the whole log from a position on, as far as a base backup needs it. It does not if it was
-    /// rolled back to a snapshot while the master continued.
+    /// Whether the store lists the whole log from a position on, as far as a base backup needs it. It does not if it
+    /// was rolled back to a snapshot while the master continued.
     package func hasLog(from position: Position) throws(OperationFailure) -> Bool {
         var reached: UInt64 = max(start.sequence, max(1, position.sequence) - 1)
         let allPausesMs: [Int] = Array(repeatElement(repository.recheckPausesMs, count: 3).joined())

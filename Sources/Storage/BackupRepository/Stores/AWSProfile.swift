@@ -20,7 +20,9 @@ struct AWSProfile: Equatable, Sendable {
         configPath = given["AWS_CONFIG_FILE"] ?? given["HOME"].map { $0 + "/.aws/config" }
     }
 
-    var description: String { "the profile \(name) in \([credentialsPath, configPath].compactMap(\.self).joined(separator: " and "))" }
+    var description: String {
+        "the profile \(name) in \([credentialsPath, configPath].compactMap(\.self).joined(separator: " and "))"
+    }
 
     /// A missing file counts as empty. The file of credentials overrides the other one.
     func values() throws(SystemError) -> [String: String] {
@@ -34,7 +36,10 @@ struct AWSProfile: Equatable, Sendable {
 
     private static func text(of path: String?) throws(SystemError) -> String {
         guard let path, let bytes = try FileIO.readAll(path, bytesMax: fileBytesMax) else { return "" }
-        return String(decoding: bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes.dropFirst(3) : bytes[...], as: UTF8.self)
+        return String(
+            decoding: bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes.dropFirst(3) : bytes[...],
+            as: UTF8.self
+        )
     }
 
     /// Leaves out the indented settings below a key without a value, which concern a single service.
@@ -46,7 +51,9 @@ struct AWSProfile: Equatable, Sendable {
             if let heading = line.prefixMatch(of: /\s*\[(.*?)\]/) {
                 isInSection = heading.1.split { $0.isWhitespace || $0 == "\"" }.joined(separator: " ") == name
                 groupIndent = .max
-            } else if isInSection, let setting = line.prefixMatch(of: /(\s*)(\w+)\s*=\s*(\S*)/), setting.1.count <= groupIndent {
+            } else if isInSection, let setting = line.prefixMatch(of: /(\s*)(\w+)\s*=\s*(\S*)/),
+                setting.1.count <= groupIndent
+            {
                 groupIndent = setting.3.isEmpty ? setting.1.count : .max
                 if !setting.3.isEmpty { values[setting.2.lowercased()] = String(setting.3) }
             }

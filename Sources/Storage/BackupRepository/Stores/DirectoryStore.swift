@@ -9,7 +9,12 @@ struct DirectoryStore: ObjectStore {
     var recheckPausesMs: [Int] { [0] }
 
     private func failure(_ error: SystemError) -> OperationFailure {
-        OperationFailure("the repository \(root) cannot be used: \(error); check its space, its owner, and the service's ReadWritePaths")
+        OperationFailure(
+            """
+            the repository \(root) cannot be used: \(error); check its space, its owner, and the service's \
+            ReadWritePaths
+            """
+        )
     }
 
     func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure) {
@@ -43,7 +48,8 @@ struct DirectoryStore: ObjectStore {
         }
     }
 
-    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage {
+    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage
+    {
         do throws(SystemError) {
             let names: [String] = try FileIO.entryNames(in: root + "/" + directory)
             return ObjectPage(names: names.filter { !$0.hasPrefix(".") && $0 > name }.sorted())

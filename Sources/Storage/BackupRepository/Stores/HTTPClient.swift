@@ -39,7 +39,9 @@ final class HTTPClient: Sendable {
 
     /// A failure is transient unless it concerns certificates.
     func perform(_ request: Request) throws(OperationFailure) -> Response {
-        if let problem = Self.loadProblem { throw OperationFailure("libcurl cannot be loaded (\(problem)); install the package libcurl4") }
+        if let problem = Self.loadProblem {
+            throw OperationFailure("libcurl cannot be loaded (\(problem)); install the package libcurl4")
+        }
         let handle: Handle = idle.withLock { $0.popLast() } ?? Handle()
         defer {
             handle.body = []
@@ -51,8 +53,11 @@ final class HTTPClient: Sendable {
         case CURLE_OK: return Response(status: ddb_curl_status(handle.curl), body: handle.body)
         case CURLE_PEER_FAILED_VERIFICATION, CURLE_SSL_CACERT_BADFILE:
             throw OperationFailure(
-                "\(reason); the certificate must name that host, and come from a CA in \(caFile ?? "the package ca-certificates"); "
-                    + "name a private CA with backup.caFile or AWS_CA_BUNDLE")
+                """
+                \(reason); the certificate must name that host, and come from a CA in \
+                \(caFile ?? "the package ca-certificates"); name a private CA with backup.caFile or AWS_CA_BUNDLE
+                """
+            )
         default: throw .transient(reason)
         }
     }
@@ -69,12 +74,14 @@ final class HTTPClient: Sendable {
         if let caFile { ddb_curl_pointer(curl, CURLOPT_CAINFO, caFile) }
         if !request.usesProxy { ddb_curl_pointer(curl, CURLOPT_NOPROXY, "*") }
         let limits: [(CURLoption, Int)] = [
-            (CURLOPT_NOSIGNAL, 1), (CURLOPT_CONNECTTIMEOUT, 5), (CURLOPT_LOW_SPEED_LIMIT, 1000), (CURLOPT_LOW_SPEED_TIME, request.silenceSeconds),
+            (CURLOPT_NOSIGNAL, 1), (CURLOPT_CONNECTTIMEOUT, 5), (CURLOPT_LOW_SPEED_LIMIT, 1000),
+            (CURLOPT_LOW_SPEED_TIME, request.silenceSeconds),
         ]
         for (option, value) in limits { ddb_curl_number(curl, option, value) }
         ddb_curl_pointer(curl, CURLOPT_WRITEDATA, Unmanaged.passUnretained(handle).toOpaque())
         ddb_curl_writer(curl) { bytes, _, count, context in
-            guard let handle = context.map({ Unmanaged<Handle>.fromOpaque($0).takeUnretainedValue() }), handle.body.count + count <= objectBytesMax
+            guard let handle = context.map({ Unmanaged<Handle>.fromOpaque($0).takeUnretainedValue() }),
+                handle.body.count + count <= objectBytesMax
             else { return 0 }
             handle.body += UnsafeRawBufferPointer(start: bytes, count: count)
             return count

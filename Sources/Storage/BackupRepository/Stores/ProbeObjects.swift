@@ -27,6 +27,8 @@ package struct ProbeObjects {
     package func remove(of node: Int) { try? store.remove(name(node)) }
 }
 
-func makeStore(_ settings: BackupSettings, onTrouble: @escaping TroubleHandler) throws(OperationFailure) -> any ObjectStore {
+func makeStore(_ settings: BackupSettings, onTrouble: @escaping TroubleHandler) throws(OperationFailure)
+    -> any ObjectStore
+{
     settings.isInBucket ? try S3Store(settings, onTrouble: onTrouble) : DirectoryStore(root: settings.repository ?? "")
 }

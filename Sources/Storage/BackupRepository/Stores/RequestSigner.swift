@@ -12,7 +12,9 @@ struct RequestSigner: Sendable {
         text.utf8.map { byte in
             let character = Character(Unicode.Scalar(byte))
             let isKept =
-                character.isASCII && (character.isLetter || character.isNumber || "-._~".contains(character) || keepsSlashes && character == "/")
+                character.isASCII
+                && (character.isLetter || character.isNumber || "-._~".contains(character)
+                    || keepsSlashes && character == "/")
             return isKept ? String(character) : "%" + Digests.hex([byte]).uppercased()
         }.joined()
     }
@@ -27,13 +29,19 @@ struct RequestSigner: Sendable {
         let time = headers["x-amz-date"] ?? ""
         let names = sorted.map(\.key).joined(separator: ";")
         let request = [
-            method, Self.escaped(path, keepsSlashes: true), Self.queryText(query), sorted.map { "\($0):\($1)\n" }.joined(), names,
-            headers["x-amz-content-sha256"] ?? "",
+            method, Self.escaped(path, keepsSlashes: true), Self.queryText(query),
+            sorted.map { "\($0):\($1)\n" }.joined(), names, headers["x-amz-content-sha256"] ?? "",
         ]
         let scope = [String(time.prefix(8)), region, "s3", "aws4_request"]
         let digest = Digests.hex(Digests.sha256(Array(request.joined(separator: "\n").utf8)))
         let text = ["AWS4-HMAC-SHA256", time, scope.joined(separator: "/"), digest].joined(separator: "\n")
-        let signature = (scope + [text]).reduce(Array("AWS4\(secretKey)".utf8)) { Digests.hmacSHA256(key: $0, Array($1.utf8)) }
-        return "AWS4-HMAC-SHA256 Credential=\(accessKeyID)/\(scope.joined(separator: "/")),SignedHeaders=\(names),Signature=\(Digests.hex(signature))"
+        let signature = (scope + [text]).reduce(Array("AWS4\(secretKey)".utf8)) {
+            Digests.hmacSHA256(key: $0, Array($1.utf8))
+        }
+        return
+            """
+            AWS4-HMAC-SHA256 \
+            Credential=\(accessKeyID)/\(scope.joined(separator: "/")),SignedHeaders=\(names),Signature=\(Digests.hex(signature))
+            """
     }
 }

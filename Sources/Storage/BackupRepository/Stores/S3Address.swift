@@ -10,7 +10,9 @@ struct S3Address: Equatable {
     let prefix: String
 
     init(_ settings: BackupSettings, region: String) throws(OperationFailure) {
-        let parts: [String] = (settings.repository ?? "").dropFirst("s3://".count).split(separator: "/").map(String.init)
+        let parts: [String] = (settings.repository ?? "").dropFirst("s3://".count).split(separator: "/").map(
+            String.init
+        )
         let bucket: String = parts.first ?? ""
         let endpoint: String = settings.endpoint ?? "https://s3.\(region).\(amazonDomain(of: region))"
         guard BackupSettings.isEndpoint(endpoint) else {
@@ -42,7 +44,8 @@ extension BackupSettings {
         var settings: BackupSettings = self
         settings.endpoint = endpoint ?? first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? profile["endpoint_url"]
         settings.region = region ?? first("AWS_REGION", "AWS_DEFAULT_REGION") ?? profile["region"]
-        settings.caFile = caFile ?? first("AWS_CA_BUNDLE") ?? profile["ca_bundle"] ?? first("CURL_CA_BUNDLE", "SSL_CERT_FILE")
+        settings.caFile =
+            caFile ?? first("AWS_CA_BUNDLE") ?? profile["ca_bundle"] ?? first("CURL_CA_BUNDLE", "SSL_CERT_FILE")
         return settings
     }
 }

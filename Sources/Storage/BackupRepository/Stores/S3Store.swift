@@ -47,7 +47,9 @@ final class S3Store: ObjectStore {
         var headers: [String: String] = encryptionHeaders
         headers["content-md5"] = Digests.md5(bytes).map(Digests.base64)
         headers["content-type"] = "application/octet-stream"
-        do throws(OperationFailure) { _ = try request("PUT", key: address.prefix + name, headers: headers, body: bytes) } catch {
+        do throws(OperationFailure) {
+            _ = try request("PUT", key: address.prefix + name, headers: headers, body: bytes)
+        } catch {
             // If only the reply to an attempt was lost, a bucket that forbids overwrites refuses the next one.
             guard error.objectFault == .refused, (try? get(name)) == bytes else { throw error }
         }
@@ -56,7 +58,8 @@ final class S3Store: ObjectStore {
     func get(_ name: String) throws(OperationFailure) -> [UInt8]? { try request("GET", key: address.prefix + name) }
     func remove(_ name: String) throws(OperationFailure) { _ = try request("DELETE", key: address.prefix + name) }
 
-    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage {
+    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage
+    {
         let prefix: String = address.prefix + directory + "/"
         var query: [String: String] = ["list-type": "2", "delimiter": "/", "prefix": prefix]
         query["continuation-token"] = token
@@ -68,7 +71,9 @@ final class S3Store: ObjectStore {
             + xmlElements("CommonPrefixes", in: page).flatMap { xmlElements("Prefix", in: $0) }
         let names: [String] = keys.compactMap { $0.split(separator: "/").last.map(String.init) }.sorted()
         guard xmlElements("IsTruncated", in: page).first == "true" else { return ObjectPage(names: names) }
-        guard let next = xmlElements("NextContinuationToken", in: page).first?.replacing("&amp;", with: "&"), next != token else {
+        guard let next = xmlElements("NextContinuationToken", in: page).first?.replacing("&amp;", with: "&"),
+            next != token
+        else {
             throw OperationFailure("\(address.host) does not continue its listing")
         }
         return ObjectPage(names: names, next: next)
@@ -77,7 +82,13 @@ final class S3Store: ObjectStore {
     // MARK: Requests
 
     /// Returns nil if the object does not exist. An empty key stands for the bucket.
-    private func request(_ method: String, key: String, query: [String: String] = [:], headers: [String: String] = [:], body: [UInt8]? = nil)
+    private func request(
+        _ method: String,
+        key: String,
+        query: [String: String] = [:],
+        headers: [String: String] = [:],
+        body: [UInt8]? = nil
+    )
         throws(OperationFailure) -> [UInt8]?
     {
         let deadline: ContinuousClock.Instant = .now + .milliseconds(Self.patienceMs)
@@ -88,12 +99,26 @@ final class S3Store: ObjectStore {
         while true {
             do throws(OperationFailure) {
                 let keys: AccessKeys = try currentKeys()
-                var request: HTTPClient.Request = signed(method, key: key, query: query, headers: headers, body: body, keys)
+                var request: HTTPClient.Request = signed(
+                    method,
+                    key: key,
+                    query: query,
+                    headers: headers,
+                    body: body,
+                    keys
+                )
                 request.silenceSeconds = min(60, 10 * attempt)
-                return try content(of: try http.perform(request), method: method, isListing: key.isEmpty, signedWith: keys)
+                return try content(
+                    of: try http.perform(request),
+                    method: method,
+                    isListing: key.isEmpty,
+                    signedWith: keys
+                )
             } catch {
                 let text: String = "a \(method) at the store \(address.host) fails: \(error)"
-                guard error.isTransient else { throw error.objectFault.map { OperationFailure($0, text) } ?? OperationFailure(text) }
+                guard error.isTransient else {
+                    throw error.objectFault.map { OperationFailure($0, text) } ?? OperationFailure(text)
+                }
                 let isPatient: Bool = hasAnswered.load(ordering: .relaxed) || attempt < Self.firstContactAttempts
                 guard isPatient, .now < deadline else { throw .transient(text) }
                 if attempt >= Self.reportedAttempt { onTrouble(text) }
@@ -103,7 +128,8 @@ final class S3Store: ObjectStore {
         }
     }
 
-    private func content(of response: HTTPClient.Response, method: String, isListing: Bool, signedWith keys: AccessKeys) throws(OperationFailure)
+    private func content(of response: HTTPClient.Response, method: String, isListing: Bool, signedWith keys: AccessKeys)
+        throws(OperationFailure)
         -> [UInt8]?
     {
         if response.isSuccess {
@@ -113,15 +139,20 @@ final class S3Store: ObjectStore {
             hasAnswered.store(true, ordering: .relaxed)
             return response.body
         }
-        let code: String = xmlElements("Code", in: String(decoding: response.body.prefix(4096), as: UTF8.self)).first ?? ""
+        let code: String =
+            xmlElements("Code", in: String(decoding: response.body.prefix(4096), as: UTF8.self)).first ?? ""
         let reason: String = "status \(response.status)" + (code.isEmpty ? "" : " \(code.prefix(60))")
         if code == "NoSuchKey" || response.isWorthRetrying { hasAnswered.store(true, ordering: .relaxed) }
         if response.status == 404, code == "NoSuchKey", method != "PUT" { return isListing ? [] : nil }
         // A gateway that has no route answers 404 too.
-        let isPassing: Bool = response.status == 404 && code != "NoSuchBucket" || ["RequestTimeout", "OperationAborted", "BadDigest"].contains(code)
+        let isPassing: Bool =
+            response.status == 404 && code != "NoSuchBucket"
+            || ["RequestTimeout", "OperationAborted", "BadDigest"].contains(code)
         guard !response.isWorthRetrying, !isPassing, !hasRenewed(keys, after: code) else { throw .transient(reason) }
         let advice: String =
-            Self.region(namedBy: response).flatMap { $0 == region ? nil : "the bucket is in the region \($0), so give --region \($0)" }
+            Self.region(namedBy: response).flatMap {
+                $0 == region ? nil : "the bucket is in the region \($0), so give --region \($0)"
+            }
             ?? "check the bucket, the region, the credentials and the clock"
         throw OperationFailure(.refused, "\(reason); \(advice)")
     }
@@ -129,15 +160,25 @@ final class S3Store: ObjectStore {
     /// A refused signature names the bucket's region, and a redirection names an endpoint in it.
     private static func region(namedBy response: HTTPClient.Response) -> String? {
         let text: String = String(decoding: response.body.prefix(4096), as: UTF8.self)
-        let inEndpoint: Substring? = xmlElements("Endpoint", in: text).first?.firstMatch(of: /s3[.-]([a-z0-9-]+)\.amazonaws\./)?.1
+        let inEndpoint: Substring? = xmlElements("Endpoint", in: text).first?.firstMatch(
+            of: /s3[.-]([a-z0-9-]+)\.amazonaws\./
+        )?.1
         let name: String? = xmlElements("Region", in: text).first ?? inEndpoint.map(String.init)
         return name?.wholeMatch(of: /[A-Za-z0-9_-]{1,40}/) == nil ? nil : name
     }
 
-    private func signed(_ method: String, key: String, query: [String: String], headers: [String: String], body: [UInt8]?, _ keys: AccessKeys)
+    private func signed(
+        _ method: String,
+        key: String,
+        query: [String: String],
+        headers: [String: String],
+        body: [UInt8]?,
+        _ keys: AccessKeys
+    )
         -> HTTPClient.Request
     {
-        let path: String = key.isEmpty && !address.bucketPath.isEmpty ? address.bucketPath : address.bucketPath + "/" + key
+        let path: String =
+            key.isEmpty && !address.bucketPath.isEmpty ? address.bucketPath : address.bucketPath + "/" + key
         var headers: [String: String] = headers
         headers["host"] = address.host
         headers["x-amz-date"] = Moment.now.text.filter { $0 != "-" && $0 != ":" }
@@ -163,14 +204,19 @@ final class S3Store: ObjectStore {
                 guard let old = held?.keys, old.expiry?.seconds ?? .max > now else { throw error }
                 keys = old
             }
-            held = (keys, Moment(seconds: now + (keys.expiry.map { max(1, ($0.seconds - now) / 2) } ?? Self.keysLifetimeSeconds)))
+            held = (
+                keys,
+                Moment(seconds: now + (keys.expiry.map { max(1, ($0.seconds - now) / 2) } ?? Self.keysLifetimeSeconds))
+            )
             return keys
         }
     }
 
     /// Whether the store has rejected the keys, and the source has others.
     private func hasRenewed(_ rejected: AccessKeys, after code: String) -> Bool {
-        let codes: [String] = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch"]
+        let codes: [String] = [
+            "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId", "SignatureDoesNotMatch",
+        ]
         guard codes.contains(code), let keys = try? currentKeys(renewing: true) else { return false }
         return keys != rejected && hasAnswered.load(ordering: .relaxed)
     }

@@ -10,7 +10,8 @@ package struct BinlogFiles {
     package let directory: String
     /// Oldest first.
     package let paths: [String]
-    /// Whether the machine went down after the files were written. Unsynced blocks may then be missing before blocks that reached the disk.
+    /// Whether the machine went down after the files were written. Unsynced blocks may then be missing before blocks
+    /// that reached the disk.
     private let mayHaveHoles: Bool
 
     package init(_ directory: String, mayHaveHoles: Bool = false) throws(JournalProblem) {
@@ -25,11 +26,14 @@ package struct BinlogFiles {
         guard !paths.isEmpty else { throw .noBinlog(directory: directory) }
     }
 
-    /// Returns the files from the crash recovery checkpoint on. All transactions in earlier files are durable in the tables.
+    /// Returns the files from the crash recovery checkpoint on. All transactions in earlier files are durable in the
+    /// tables.
     func pathsSinceCheckpoint() throws(JournalProblem) -> ArraySlice<String> {
         for path in paths.reversed() {
             guard let named = try lastCheckpoint(in: path, isNewest: path == paths.last) else { continue }
-            guard let first = paths.firstIndex(where: { $0.hasSuffix("/" + named) }) else { throw .checkpointMissing(file: path, named: named) }
+            guard let first = paths.firstIndex(where: { $0.hasSuffix("/" + named) }) else {
+                throw .checkpointMissing(file: path, named: named)
+            }
             return paths[first...]
         }
         return paths[...]
@@ -39,12 +43,14 @@ package struct BinlogFiles {
     func logFiles(upTo end: Position) -> [LogFile] {
         let starts = paths.map { try? Self.historyBefore($0).end }
         return paths.indices.compactMap { index in
-            guard let start = starts[index], start < end, let next = index + 1 < paths.count ? starts[index + 1] : end else { return nil }
+            guard let start = starts[index], start < end, let next = index + 1 < paths.count ? starts[index + 1] : end
+            else { return nil }
             return LogFile(path: paths[index], after: start, end: min(next, end))
         }
     }
 
-    /// Reads the XA groups of the last two files that have transactions. A statement that a crash interrupted is in one of them.
+    /// Reads the XA groups of the last two files that have transactions. A statement that a crash interrupted is in one
+    /// of them.
     func xaHistory() throws(JournalProblem) -> XAHistory {
         var recent: [String] = []
         for path in paths.reversed() where recent.count < 2 {
@@ -100,15 +106,20 @@ package struct BinlogFiles {
         throw .noGTIDListInHeader(file: path)
     }
 
-    /// Calls `body` for each event in a file. A torn tail is treated as the end of the newest file, or of a file whose writer crashed.
+    /// Calls `body` for each event in a file. A torn tail is treated as the end of the newest file, or of a file whose
+    /// writer crashed.
     func forEachEvent(
-        of path: String, isNewest: Bool, _ body: (BinlogFileReader.Event) throws(JournalProblem) -> Void
+        of path: String,
+        isNewest: Bool,
+        _ body: (BinlogFileReader.Event) throws(JournalProblem) -> Void
     ) throws(JournalProblem) {
         var mayBeTorn = isNewest
         do throws(JournalProblem) {
             var reader = try BinlogFileReader(path)
             while let event = try reader.next() {
-                if event.header.type == .formatDescription, event.header.flags & EventHeader.inUseFlag != 0 { mayBeTorn = true }
+                if event.header.type == .formatDescription, event.header.flags & EventHeader.inUseFlag != 0 {
+                    mayBeTorn = true
+                }
                 if event.header.type == .startEncryption { throw event.damageError(.encrypted) }
                 try event.checkChecksum()
                 try body(event)
@@ -116,7 +127,9 @@ package struct BinlogFiles {
         } catch {
             guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.suggestsTornWrite else { throw error }
             // A torn write is never followed by a valid event, so a valid event after the error means corruption.
-            if !mayHaveHoles, try BinlogFileReader.firstValidEvent(in: path, from: Int(fault.offset)) != nil { throw error }
+            if !mayHaveHoles, try BinlogFileReader.firstValidEvent(in: path, from: Int(fault.offset)) != nil {
+                throw error
+            }
         }
     }
 }
@@ -126,7 +139,9 @@ extension BinlogError {
     fileprivate var suggestsTornWrite: Bool {
         switch self {
         case .truncated, .tooLarge, .badChecksum, .badMagic, .malformed: true
-        case .noFormatDescription, .encrypted, .unsupportedVersion, .checksumsOff, .outsideGroup, .groupInterrupted, .gap, .incident: false
+        case .noFormatDescription, .encrypted, .unsupportedVersion, .checksumsOff, .outsideGroup, .groupInterrupted,
+            .gap, .incident:
+            false
         }
     }
 }

@@ -4,8 +4,9 @@ import Consensus
 
 /// Builds a journal from a former master's binlog, starting at its crash recovery checkpoint.
 ///
-/// The database must be down. Transactions before the checkpoint are in its tables, and recovery will commit or roll back each later one.
-/// The journal holds the later ones, so it can be truncated and applied like any slave's. An interrupted import is repeated from the start.
+/// The database must be down. Transactions before the checkpoint are in its tables, and recovery will commit or roll
+/// back each later one. The journal holds the later ones, so it can be truncated and applied like any slave's. An
+/// interrupted import is repeated from the start.
 package struct BinlogImport {
     package struct Outcome: Equatable, Sendable {
         /// The position before the first transaction.
@@ -28,8 +29,11 @@ package struct BinlogImport {
     private var lastBufferedGTID: GTID?
     private var openTransactionBytes = 0
 
-    /// - Parameter mayHaveHoles: Whether the machine went down after the binlog was written, so that unsynced blocks may be missing.
-    package static func run(from directory: String, into files: JournalFiles, mayHaveHoles: Bool = false) throws(JournalProblem) -> Outcome {
+    /// - Parameter mayHaveHoles: Whether the machine went down after the binlog was written, so that unsynced blocks
+    ///   may be missing.
+    package static func run(from directory: String, into files: JournalFiles, mayHaveHoles: Bool = false)
+        throws(JournalProblem) -> Outcome
+    {
         let binlog = try BinlogFiles(directory, mayHaveHoles: mayHaveHoles)
         let paths = try binlog.pathsSinceCheckpoint()
         guard let oldest = paths.first else { throw .noBinlog(directory: directory) }
@@ -38,7 +42,12 @@ package struct BinlogImport {
         var copy = BinlogImport(files, after: history.end)
         for path in paths { try copy.add(path, of: binlog, isNewest: path == paths.last) }
         if let problem = files.makeDurable() { throw problem }
-        return Outcome(start: history.end, end: copy.lastTransaction, transactionCount: copy.transactionCount, eventBytes: copy.importedBytes)
+        return Outcome(
+            start: history.end,
+            end: copy.lastTransaction,
+            transactionCount: copy.transactionCount,
+            eventBytes: copy.importedBytes
+        )
     }
 
     private init(_ files: JournalFiles, after position: Position) {
@@ -49,7 +58,9 @@ package struct BinlogImport {
     private mutating func add(_ path: String, of binlog: BinlogFiles, isNewest: Bool) throws(JournalProblem) {
         var copy = self
         defer { self = copy }
-        try binlog.forEachEvent(of: path, isNewest: isNewest) { event throws(JournalProblem) in try copy.add(event, of: path) }
+        try binlog.forEachEvent(of: path, isNewest: isNewest) { event throws(JournalProblem) in
+            try copy.add(event, of: path)
+        }
         // The server may have crashed in the middle of a transaction.
         try copy.dropOpenGroup()
         try copy.flush()
@@ -62,8 +73,12 @@ package struct BinlogImport {
             try perform(.format(try event.parseFormatDescription()))
         case .groupBegan(let gtid):
             guard gtid.domain == 0 else { throw .otherDomain(file: path, gtid) }
-            guard gtid.sequence > lastTransaction.sequence else { throw .goesBackwards(file: path, gtid, after: lastTransaction) }
-            guard lastTransaction.isFollowed(by: gtid) else { throw event.damageError(.gap(gtid, after: lastTransaction)) }
+            guard gtid.sequence > lastTransaction.sequence else {
+                throw .goesBackwards(file: path, gtid, after: lastTransaction)
+            }
+            guard lastTransaction.isFollowed(by: gtid) else {
+                throw event.damageError(.gap(gtid, after: lastTransaction))
+            }
             if let lastBufferedGTID, lastBufferedGTID.serverID != gtid.serverID { try flush() }
             try bufferEvent(event.bytes)
         case .groupContinued:

@@ -10,7 +10,8 @@ import NodeConfig
 import NodeLogging
 import Replication
 
-/// Removes the oldest retained files and binlog files, once they are old enough and not pinned, or the log is too large.
+/// Removes the oldest retained files and binlog files, once they are old enough and not pinned, or the log is too
+/// large.
 @LoopActor package final class BinlogPurge {
     private typealias File = BinlogAdmin.File
 
@@ -25,7 +26,8 @@ import Replication
     private unowned let replicationLog: ReplicationLog
     /// The position that precedes each file.
     private var startPositionByFile: [String: Position] = [:]
-    /// The loop time at which each file was first seen complete. Ages therefore ignore the wall clock, and restart with the node.
+    /// The loop time at which each file was first seen complete. Ages therefore ignore the wall clock, and restart with
+    /// the node.
     private var completedAtMsByFile: [File: Int] = [:]
     private var lastPurgeMs = EventLoop.nowMs()
     private var isRunning = false
@@ -47,8 +49,12 @@ import Replication
     package var logStartsAfter: Position? {
         guard let binlogStartsAfter else { return nil }
         let journalStart = replicationLog.journal.map { $0.index.startsAfter ?? $0.writtenPosition }
-        let start = isBinlogPartial ? journalStart ?? binlogStartsAfter : min(binlogStartsAfter, journalStart ?? binlogStartsAfter)
-        guard let oldest = replicationLog.retained.entries.first, start <= replicationLog.retained.end ?? .start else { return start }
+        let start =
+            isBinlogPartial
+            ? journalStart ?? binlogStartsAfter : min(binlogStartsAfter, journalStart ?? binlogStartsAfter)
+        guard let oldest = replicationLog.retained.entries.first, start <= replicationLog.retained.end ?? .start else {
+            return start
+        }
         return min(start, oldest.file.startsAfter)
     }
 
@@ -73,7 +79,10 @@ import Replication
         purgeRetainedFiles()
         let names = Set(files.map(\.name))
         startPositionByFile = startPositionByFile.filter { names.contains($0.key) }
-        completedAtMsByFile = Dictionary(files.dropLast().map { ($0, completedAtMsByFile[$0] ?? EventLoop.nowMs()) }, uniquingKeysWith: max)
+        completedAtMsByFile = Dictionary(
+            files.dropLast().map { ($0, completedAtMsByFile[$0] ?? EventLoop.nowMs()) },
+            uniquingKeysWith: max
+        )
         guard let oldest = files.first else { return finish() }
         findStart(of: oldest) { [self] start in
             binlogStartsAfter = start
@@ -82,10 +91,16 @@ import Replication
                 guard let end, mayRemove(oldest, endingAt: end) else { return finish() }
                 binlog.purge(before: next) { [self] result in
                     if case .failure(let error) = result {
-                        replicationLog.log.warning("a file of the binlog could not be removed", ["file": oldest.name, "error": "\(error)"])
+                        replicationLog.log.warning(
+                            "a file of the binlog could not be removed",
+                            ["file": oldest.name, "error": "\(error)"]
+                        )
                         return finish()
                     }
-                    replicationLog.log.info("a file of the binlog was removed", ["file": oldest.name, "upto": "\(end)"])
+                    replicationLog.log.info(
+                        "a file of the binlog was removed",
+                        ["file": oldest.name, "upto": "\(end)"]
+                    )
                     purgeOldest(of: files.dropFirst())
                 }
             }
@@ -94,8 +109,11 @@ import Replication
 
     private func mayRemove(_ file: File, endingAt end: Position) -> Bool {
         // Whatever the size limit says, a transaction stays until a quorum has it.
-        guard replicationLog.binlogPurge === self, end <= replicationLog.database.appliedPosition.value else { return false }
-        return isBinlogPartial || isExpired(end, completedAtMs: completedAtMsByFile[file] ?? EventLoop.nowMs(), logBytes: totalBytes)
+        guard replicationLog.binlogPurge === self, end <= replicationLog.database.appliedPosition.value else {
+            return false
+        }
+        return isBinlogPartial
+            || isExpired(end, completedAtMs: completedAtMsByFile[file] ?? EventLoop.nowMs(), logBytes: totalBytes)
     }
 
     private func purgeRetainedFiles() {
@@ -112,7 +130,8 @@ import Replication
 
     private func isExpired(_ end: Position, completedAtMs: Int, logBytes: Int) -> Bool {
         logBytes > settings.binlogBytesMax
-            || end <= replicationLog.lowestPinnedPosition ?? end && EventLoop.nowMs() - completedAtMs >= settings.binlogRetentionMs
+            || end <= replicationLog.lowestPinnedPosition ?? end
+                && EventLoop.nowMs() - completedAtMs >= settings.binlogRetentionMs
     }
 
     private func findStart(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
@@ -127,8 +146,8 @@ import Replication
         guard let logStartsAfter else { return [] }
         let retained = replicationLog.retained
         return [
-            StatusField("binlog.files", fileCount + retained.entries.count), StatusField("binlog.bytes", totalBytes + retained.totalBytes),
-            StatusField("binlog.after", logStartsAfter),
+            StatusField("binlog.files", fileCount + retained.entries.count),
+            StatusField("binlog.bytes", totalBytes + retained.totalBytes), StatusField("binlog.after", logStartsAfter),
         ]
     }
 }

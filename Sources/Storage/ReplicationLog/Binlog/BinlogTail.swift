@@ -8,8 +8,9 @@ package import SystemIO
 
 /// Tails the local database's binlog file for transactions that are written but not yet synced.
 ///
-/// The database streams a transaction only after syncing it. Reading the file ships it to the slaves earlier, so all nodes fsync in parallel.
-/// A transaction read from the file is not durable, and does not count as this node's copy until the database streams it.
+/// The database streams a transaction only after syncing it. Reading the file ships it to the slaves earlier, so all
+/// nodes fsync in parallel. A transaction read from the file is not durable, and does not count as this node's copy
+/// until the database streams it.
 @LoopActor package final class BinlogTail: DescriptorWatcher {
     /// The read-ahead limit beyond what the database has sent. Larger transactions come from the database.
     private static let readAheadBytesMax = 256 << 10
@@ -44,7 +45,8 @@ package import SystemIO
         }
     }
 
-    /// Records that the database has sent everything up to `place`. `isAll` means that nothing later was read ahead, so reading resumes there.
+    /// Records that the database has sent everything up to `place`. `isAll` means that nothing later was read ahead, so
+    /// reading resumes there.
     package func sent(upTo place: BinlogCoordinates, isAll: Bool) {
         if place.file == fileName, sent < place.offset {
             sent = place.offset
@@ -91,7 +93,8 @@ package import SystemIO
                 offset += UInt64(whole.consumedBytes)
                 isAtReadAheadLimit = whole.consumedBytes == 0 && count == room
             } catch {
-                // The file is encrypted or in a format that only the database reads. Stop reading ahead until the next file.
+                // The file is encrypted or in a format that only the database reads. Stop reading ahead until the next
+                // file.
                 let file = fileName
                 closeFile()
                 self.fileName = file
@@ -101,7 +104,9 @@ package import SystemIO
 
     package func handleReadiness(_ ready: Readiness) {
         // Drain the inotify events unparsed: only one file is watched, so they all mean the same.
-        withUnsafeTemporaryAllocation(byteCount: 4096, alignment: 16) { _ = Glibc.read(inotifyDescriptor, $0.baseAddress, $0.count) }
+        withUnsafeTemporaryAllocation(byteCount: 4096, alignment: 16) {
+            _ = Glibc.read(inotifyDescriptor, $0.baseAddress, $0.count)
+        }
         if !isClosed { onFileGrew() }
     }
 

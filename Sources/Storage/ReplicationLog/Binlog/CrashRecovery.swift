@@ -8,13 +8,15 @@ import MariaDBConnector
 import NodeLogging
 package import SystemIO
 
-/// Finds out whether a crash has left the tables and the binlog of a private database in disagreement. See `XAHistory` and `PendingDDL`.
+/// Finds out whether a crash has left the tables and the binlog of a private database in disagreement. See `XAHistory`
+/// and `PendingDDL`.
 @LoopActor package final class CrashRecovery {
     package enum Verdict: Equatable, Sendable {
         case consistent
         /// A slave's tables lack the last group of its binlog, which it must apply again.
         case binlogIsAhead
-        /// The tables of a master, or of a former one, may differ from the log. Only a snapshot of another node repairs that.
+        /// The tables of a master, or of a former one, may differ from the log. Only a snapshot of another node repairs
+        /// that.
         case inconsistent(String)
     }
 
@@ -30,7 +32,13 @@ package import SystemIO
     private var isDue: Bool = false
     private var startCount: Int = 0
 
-    init(_ loop: EventLoop, _ database: LocalDatabase, _ directory: NodeDirectory, binlogDirectory: String, log: NodeLog) {
+    init(
+        _ loop: EventLoop,
+        _ database: LocalDatabase,
+        _ directory: NodeDirectory,
+        binlogDirectory: String,
+        log: NodeLog
+    ) {
         self.loop = loop
         self.database = database
         self.directory = directory
@@ -42,18 +50,26 @@ package import SystemIO
 
     package var verdict: Verdict {
         if let listed = directory.state.inDoubtXIDs {
-            return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
+            return .inconsistent(
+                "after a crash, its tables and its binlog may disagree about the XA transactions \(listed)"
+            )
         }
         guard database.pendingDDL?.isInDoubt == true else { return isBinlogAhead ? .binlogIsAhead : .consistent }
         return .inconsistent(
-            "DDL or an account statement may have been running when its database ended, and may have taken effect without being logged")
+            """
+            DDL or an account statement may have been running when its database ended, and may have taken effect \
+            without being logged
+            """
+        )
     }
 
     package func databaseStarted() {
         startCount += 1
         isBinlogAhead = false
         database.pendingDDL?.databaseStarted()
-        isDue = database.isPrivate && database.server?.hasResumed != true && (database.server?.startedAfterCrash == true || isFormerMaster)
+        isDue =
+            database.isPrivate && database.server?.hasResumed != true
+            && (database.server?.startedAfterCrash == true || isFormerMaster)
     }
 
     /// Call this when the database is known to match the log, or is the only copy.
@@ -63,8 +79,11 @@ package import SystemIO
         try directory.store(inDoubtXIDs: nil)
     }
 
-    /// Call this if the server's recovery has logged a statement. On a former master, it has then completed DDL that the cluster does not have.
-    package func recoveryWroteToBinlog() throws(SystemError) { if isFormerMaster { try database.pendingDDL?.recordDoubt() } }
+    /// Call this if the server's recovery has logged a statement. On a former master, it has then completed DDL that
+    /// the cluster does not have.
+    package func recoveryWroteToBinlog() throws(SystemError) {
+        if isFormerMaster { try database.pendingDDL?.recordDoubt() }
+    }
 
     /// Sets the verdict, once for each start of the database. `done` receives an error message or nil.
     package func check(isMaster: Bool, done: @escaping @LoopActor (String?) -> Void) {
@@ -75,7 +94,9 @@ package import SystemIO
                 database.xa.rollBackUnlogged(isMaster ? [] : history.emptyTransactions(among: prepared))
                 let listed: [String] = history.disagreements(with: prepared).map(\.description).sorted()
                 // The difference is stored, because it outlasts the files that show it.
-                if !listed.isEmpty { try directory.store(inDoubtXIDs: listed.prefix(Self.listedMax).joined(separator: " and ")) }
+                if !listed.isEmpty {
+                    try directory.store(inDoubtXIDs: listed.prefix(Self.listedMax).joined(separator: " and "))
+                }
             }
         }
         database.readPositions { [self] result in
@@ -85,7 +106,10 @@ package import SystemIO
         }
     }
 
-    private func compare(_ done: @escaping @LoopActor (String?) -> Void, _ judge: @escaping @LoopActor (XAHistory, Set<XID>) throws -> Void) {
+    private func compare(
+        _ done: @escaping @LoopActor (String?) -> Void,
+        _ judge: @escaping @LoopActor (XAHistory, Set<XID>) throws -> Void
+    ) {
         let start: Int = startCount
         let path: String = binlogDirectory
         let mayHaveHoles: Bool = directory.machineRestarted
@@ -93,11 +117,18 @@ package import SystemIO
             Result { try BinlogFiles(path, mayHaveHoles: mayHaveHoles).xaHistory() }
         } done: { [self] history in
             database.xa.listPrepared { [self] prepared in
-                guard start == startCount, let prepared else { return done("the prepared XA transactions could not be listed") }
-                if case .failure(let error) = history {
-                    log.warning("the binlog could not be read, so it explains no prepared XA transaction", ["error": "\(error)"])
+                guard start == startCount, let prepared else {
+                    return done("the prepared XA transactions could not be listed")
                 }
-                do { try judge((try? history.get()) ?? XAHistory(), prepared) } catch { return done("the node's state can't be stored: \(error)") }
+                if case .failure(let error) = history {
+                    log.warning(
+                        "the binlog could not be read, so it explains no prepared XA transaction",
+                        ["error": "\(error)"]
+                    )
+                }
+                do { try judge((try? history.get()) ?? XAHistory(), prepared) } catch {
+                    return done("the node's state can't be stored: \(error)")
+                }
                 isDue = false
                 done(nil)
             }

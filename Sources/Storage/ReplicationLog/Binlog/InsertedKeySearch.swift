@@ -15,7 +15,8 @@ package struct TermStart: Equatable, Sendable {
     }
 }
 
-/// Searches a master's binlog for the insert of a row with certain values in an integer column. That row may have been deleted since.
+/// Searches a master's binlog for the insert of a row with certain values in an integer column. That row may have been
+/// deleted since.
 package struct InsertedKeySearch: Sendable {
     private static let bytesMax: Int = 32 << 20
 
@@ -32,19 +33,25 @@ package struct InsertedKeySearch: Sendable {
         self.keys = keys
     }
 
-    /// Whether the whole binlog since `start` could be read, and has neither such a row nor DDL that may concern the table. This call blocks.
+    /// Whether the whole binlog since `start` could be read, and has neither such a row nor DDL that may concern the
+    /// table. This call blocks.
     package func findsNothing(since start: TermStart) -> Bool {
         let first: String = "/" + String(decoding: start.coordinates.file, as: UTF8.self)
-        guard let paths = (try? BinlogFiles(start.binlogDirectory))?.paths.drop(while: { !$0.hasSuffix(first) }), !paths.isEmpty else { return false }
+        guard let paths = (try? BinlogFiles(start.binlogDirectory))?.paths.drop(while: { !$0.hasSuffix(first) }),
+            !paths.isEmpty
+        else { return false }
         var budget: Int = Self.bytesMax
         for path in paths {
             do throws(JournalProblem) {
                 let reader: BinlogFileReader =
-                    try path == paths.first ? BinlogFileReader(path, from: Int(start.coordinates.offset)) : BinlogFileReader(path)
+                    try path == paths.first
+                    ? BinlogFileReader(path, from: Int(start.coordinates.offset)) : BinlogFileReader(path)
                 guard try findsNothing(in: reader, budget: &budget) else { return false }
             } catch {
                 // The server is writing the last event, so its transaction has not released its locks.
-                guard path == paths.last, case .damaged(_, let fault) = error, case .truncated = fault.error else { return false }
+                guard path == paths.last, case .damaged(_, let fault) = error, case .truncated = fault.error else {
+                    return false
+                }
             }
         }
         return true
@@ -58,7 +65,9 @@ package struct InsertedKeySearch: Sendable {
             let isHarmless: Bool = try event.parse { bytes throws(BinlogError) in
                 let type: EventType = event.header.type
                 if type == .gtid { isDDL = try GTIDEvent(event: bytes, header: event.header).isDDL }
-                if type == .query || type == .queryCompressed { return !isDDL || type == .query && !mayNameTable(bytes) }
+                if type == .query || type == .queryCompressed {
+                    return !isDDL || type == .query && !mayNameTable(bytes)
+                }
                 guard type == .tableMap || type.carriesRows else { return true }
                 guard let id = TableMap.tableID(bytes) else { return false }
                 guard type == .tableMap else { return maps[id].map { insertsNoKey(bytes, type, $0) } ?? true }
@@ -76,7 +85,8 @@ package struct InsertedKeySearch: Sendable {
         guard type == .writeRowsV1 else { return type == .updateRowsV1 || type == .deleteRowsV1 }
         guard let offsets = map.offsets(ofColumn: column, in: event, type: type) else { return false }
         return offsets.allSatisfy { offset in
-            offset + columnBytes <= event.count && !keys.contains(event[offset..<offset + columnBytes].reversed().reduce(0) { $0 << 8 | UInt64($1) })
+            offset + columnBytes <= event.count
+                && !keys.contains(event[offset..<offset + columnBytes].reversed().reduce(0) { $0 << 8 | UInt64($1) })
         }
     }
 

@@ -1,6 +1,7 @@
 package import ClusterModel
 
-/// The result of one log read: event bytes that fit in a frame, and the last transaction they complete, if the reader knows it.
+/// The result of one log read: event bytes that fit in a frame, and the last transaction they complete, if the reader
+/// knows it.
 package struct LogChunk: Sendable {
     package let events: [UInt8]
     package let startsMidEvent: Bool

@@ -4,8 +4,8 @@ import Dispatch
 package import EventLoop
 package import Replication
 
-/// The event loop's interface to a slave's durable copy of the master's events. Disk I/O runs on a dedicated queue, except for short syncs
-/// on a disk that is known to be fast (see `SyncLatencyTracker`).
+/// The event loop's interface to a slave's durable copy of the master's events. Disk I/O runs on a dedicated queue,
+/// except for short syncs on a disk that is known to be fast (see `SyncLatencyTracker`).
 @LoopActor package final class Journal: IterationEndWork {
     private static let queue = DispatchQueue(label: "ddbnode.journal")
     private static let ackMarkQueue = DispatchQueue(label: "ddbnode.journal-mark")
@@ -51,11 +51,16 @@ package import Replication
     }
 
     package static func open(
-        _ loop: EventLoop, directory: String, segmentBytes: Int, isMarked: Bool = false,
+        _ loop: EventLoop,
+        directory: String,
+        segmentBytes: Int,
+        isMarked: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<Journal, JournalProblem>) -> Void
     ) {
         loop.run(on: queue) {
-            Result { () throws(JournalProblem) in try JournalFiles.open(directory: directory, segmentBytes: segmentBytes, isMarked: isMarked).0 }
+            Result { () throws(JournalProblem) in
+                try JournalFiles.open(directory: directory, segmentBytes: segmentBytes, isMarked: isMarked).0
+            }
         } done: { result in
             done(result.map { Journal(loop, directory, $0) })
         }
@@ -106,13 +111,15 @@ package import Replication
         runOnJournalQueue(write) { [self] in writeFinished($0) }
     }
 
-    /// Writes the batch synchronously if it needs only a short sync on a fast disk, which is cheaper than two thread switches.
+    /// Writes the batch synchronously if it needs only a short sync on a fast disk, which is cheaper than two thread
+    /// switches.
     package func loopIterationEnded() {
         guard isWriting else { return }
         let commands = pendingCommands
         let write = takePendingBatch()
         let files = files
-        // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an older one.
+        // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an
+        // older one.
         guard queuedJobCount == 0, Self.queue.sync(execute: { files.needsOnlyShortSync(commands) }) else {
             return runOnJournalQueue(write) { [self] in writeFinished($0) }
         }
@@ -139,12 +146,20 @@ package import Replication
             // A partial transaction is not synced until it is complete.
             let syncs = isAwaited && problem == nil && files.hasUnsyncedTransactions
             if syncs { problem = files.makeDurable() }
-            return WriteResult(problem: problem, state: files.state, bytes: bytes, syncNs: syncs ? EventLoop.nowNanoseconds() - start : nil)
+            return WriteResult(
+                problem: problem,
+                state: files.state,
+                bytes: bytes,
+                syncNs: syncs ? EventLoop.nowNanoseconds() - start : nil
+            )
         }
     }
 
     /// Retracts acknowledgements beyond `position`, which are not part of the cluster's log.
-    package func acknowledgedLimit(only position: Position, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
+    package func acknowledgedLimit(
+        only position: Position,
+        done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void
+    ) {
         runExclusively { files throws(JournalProblem) in
             try files.limitAcknowledged(only: position)
         } done: { result in
@@ -162,7 +177,8 @@ package import Replication
 
     /// Runs `body` on the journal's queue and `done` on the loop.
     private func runOnJournalQueue<Value: Sendable>(
-        _ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void
+        _ body: @escaping @Sendable (JournalFiles) -> Value,
+        done: @escaping @LoopActor @Sendable (Value) -> Void
     ) {
         let files = files
         queuedJobCount += 1
@@ -208,7 +224,10 @@ package import Replication
         loop.after(milliseconds: max(0, lastSyncMs + Self.asyncSyncIntervalMs - EventLoop.nowMs())) { [self] in
             lastSyncMs = EventLoop.nowMs()
             runOnJournalQueue({
-                (beganNs: EventLoop.nowNanoseconds(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.nowNanoseconds())
+                (
+                    beganNs: EventLoop.nowNanoseconds(), problem: $0.makeDurable(), state: $0.state,
+                    endedNs: EventLoop.nowNanoseconds()
+                )
             }) { [self] in
                 onSynced?($0.endedNs - $0.beganNs)
                 isSyncScheduled = false
@@ -245,9 +264,12 @@ package import Replication
         }
     }
 
-    /// Discards the journal and restarts it after `position`. `history` describes the preceding log. Without it only `position` is known.
+    /// Discards the journal and restarts it after `position`. `history` describes the preceding log. Without it only
+    /// `position` is known.
     package func startOver(
-        after position: Position, history: LogHistory? = nil, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void
+        after position: Position,
+        history: LogHistory? = nil,
+        done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void
     ) {
         runExclusively { files throws(JournalProblem) in
             try files.startOver(after: position, history: history)
@@ -259,26 +281,37 @@ package import Replication
         }
     }
 
-    /// Durably truncates the journal after `position`, which must be one of its transactions or its start. The removed part is first saved
-    /// as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog` files in that directory are kept.
+    /// Durably truncates the journal after `position`, which must be one of its transactions or its start. The removed
+    /// part is first saved as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog`
+    /// files in that directory are kept.
     ///
-    /// An incomplete transaction is dropped, so no replication link may write until this completes, or continue its earlier stream afterwards.
+    /// An incomplete transaction is dropped, so no replication link may write until this completes, or continue its
+    /// earlier stream afterwards.
     package func truncate(
-        to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void
+        to position: Position,
+        savingTo path: String?,
+        done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void
     ) {
         runExclusively({ files throws(JournalProblem) in try files.truncate(to: position, savingTo: path) }, done: done)
     }
 
-    /// Replaces the journal with a former master's binlog from its recovery checkpoint on. Repeat the import after an error or a crash.
+    /// Replaces the journal with a former master's binlog from its recovery checkpoint on. Repeat the import after an
+    /// error or a crash.
     package func importBinlog(
-        from databaseDirectory: String, mayHaveHoles: Bool = false,
+        from databaseDirectory: String,
+        mayHaveHoles: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<BinlogImport.Outcome, JournalProblem>) -> Void
     ) {
         runExclusively(
-            { files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
+            { files throws(JournalProblem) in
+                try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles)
+            },
+            done: done
+        )
     }
 
-    /// Rescans and repairs all files as `open` does, and updates `findings`. Replication must restart its stream afterwards.
+    /// Rescans and repairs all files as `open` does, and updates `findings`. Replication must restart its stream
+    /// afterwards.
     package func rescan(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         runExclusively { files throws(JournalProblem) in
             try files.rescan()

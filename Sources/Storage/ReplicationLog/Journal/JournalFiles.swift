@@ -54,12 +54,15 @@ package final class JournalFiles: @unchecked Sendable {
     /// The index of the durable data.
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
-    private var format: FormatDescription? { didSet { if let format { writerSeries = ServerSeries(version: format.serverVersion) } } }
+    private var format: FormatDescription? {
+        didSet { if let format { writerSeries = ServerSeries(version: format.serverVersion) } }
+    }
     private var writerSeries: ServerSeries?
     /// The size of the data in the newest file, and the offset at which its last complete transaction ends.
     private var writeOffset = 0
     private var lastTransactionEnd = 0
-    /// The newest file is zero-filled from `writeOffset` to this size. A sync that does not extend the file takes about half the time.
+    /// The newest file is zero-filled from `writeOffset` to this size. A sync that does not extend the file takes about
+    /// half the time.
     private var preallocatedSize = 0
     private var lastTransaction: Position
     private var durableSize = 0
@@ -80,7 +83,9 @@ package final class JournalFiles: @unchecked Sendable {
         self.index = index
         isNew = index.lastPosition == nil && start == nil
         history = start ?? opening.history
-        if let last = index.lastPosition, history.end != last { history = LogHistory(state: last.gtid.map { [$0] } ?? []) }
+        if let last = index.lastPosition, history.end != last {
+            history = LogHistory(state: last.gtid.map { [$0] } ?? [])
+        }
         lastTransaction = index.lastPosition ?? history.end
         lastDurableTransaction = lastTransaction
     }
@@ -91,8 +96,11 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Opening
 
-    /// Opens and repairs the journal. `findings` lists the problems found. `isMarked` is true if a mark file must already exist.
-    package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (JournalFiles, JournalIndex) {
+    /// Opens and repairs the journal. `findings` lists the problems found. `isMarked` is true if a mark file must
+    /// already exist.
+    package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (
+        JournalFiles, JournalIndex
+    ) {
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
         var opening = JournalRecovery(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
         try opening.scanAndRepair()
@@ -136,13 +144,16 @@ package final class JournalFiles: @unchecked Sendable {
     private func initializeAckMark(_ opening: JournalRecovery) throws(JournalProblem) {
         switch ackMark.stateAtOpen {
         case .valid: try ackMark.raise(lastTransaction)
-        // Earlier releases wrote no mark file. They acknowledged exactly what is in the journal, unless damage has removed some of it.
+        // Earlier releases wrote no mark file. They acknowledged exactly what is in the journal, unless damage has
+        // removed some of it.
         case .none: try ackMark.writeFirstRecord(opening.hasDamage ? .unknown : .upTo(lastTransaction))
         case .missing, .damaged: try ackMark.writeFirstRecord(.unknown)
         }
     }
 
-    package static func path(_ directory: String, _ segment: JournalSegment) -> String { directory + "/" + segment.fileName }
+    package static func path(_ directory: String, _ segment: JournalSegment) -> String {
+        directory + "/" + segment.fileName
+    }
 
     /// Opens the newest file for appending and truncates anything past the segment's end.
     private func reopen(_ segment: JournalSegment, _ format: FormatDescription?) throws(JournalProblem) {
@@ -162,7 +173,8 @@ package final class JournalFiles: @unchecked Sendable {
         preallocatedSize = bytes
     }
 
-    /// Preallocates zeros ahead of the write position. A failure is ignored, because the real write reports a full disk.
+    /// Preallocates zeros ahead of the write position. A failure is ignored, because the real write reports a full
+    /// disk.
     private func preallocate(for bytes: Int) {
         guard bytes <= Self.preallocationBytes / 4, writeOffset + bytes > preallocatedSize else { return }
         let start = max(writeOffset, preallocatedSize)
@@ -182,13 +194,18 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Writing
 
-    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the last `failureCount` that the
-    /// caller saw. If it is out of date, the commands depend on rolled-back data and are skipped.
+    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the last
+    /// `failureCount` that the caller saw. If it is out of date, the commands depend on rolled-back data and are
+    /// skipped.
     ///
     /// `isAwaited` is true if each write will be synced immediately.
-    package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false) -> JournalProblem? {
+    package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false)
+        -> JournalProblem?
+    {
         guard known == failureCount else { return nil }
-        return withRollbackOnError { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
+        return withRollbackOnError { () throws(JournalProblem) in
+            for command in commands { try perform(command, isAwaited: isAwaited) }
+        }
     }
 
     var hasUnsyncedTransactions: Bool { descriptor >= 0 && durableSize < lastTransactionEnd }
@@ -256,14 +273,22 @@ package final class JournalFiles: @unchecked Sendable {
             try truncateNewestFile(to: lastTransactionEnd, currentPath)
             try syncNewest()
         }
-        let segment = JournalSegment(number: (index.segments.last?.number ?? 0) + 1, after: lastTransaction, last: lastTransaction, bytes: 0)
+        let segment = JournalSegment(
+            number: (index.segments.last?.number ?? 0) + 1,
+            after: lastTransaction,
+            last: lastTransaction,
+            bytes: 0
+        )
         let path = Self.path(directory, segment)
         let opened = Glibc.open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard opened >= 0 else { throw .system(path, SystemError("open")) }
         var head: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
         head += format.bytesForNewReplica
         head += ArtificialEvent.gtidList(
-            Array(history.gtidState.suffix(Self.headerWritersMax)), serverID: lastTransaction.gtid?.serverID ?? 1, checksum: Digests.crc32)
+            Array(history.gtidState.suffix(Self.headerWritersMax)),
+            serverID: lastTransaction.gtid?.serverID ?? 1,
+            checksum: Digests.crc32
+        )
         do throws(JournalProblem) {
             try DiskFile.write(head, to: opened, at: 0, path)
             guard fsync(opened) == 0 else { throw .system(path, SystemError("fsync")) }
@@ -299,7 +324,8 @@ package final class JournalFiles: @unchecked Sendable {
     private func rollBack() {
         guard descriptor >= 0 else { return }
         if ftruncate(descriptor, durableSize) != 0 {
-            // The leftover bytes could later be mistaken for transactions, so write nothing more to this file until it has been rescanned.
+            // The leftover bytes could later be mistaken for transactions, so write nothing more to this file until it
+            // has been rescanned.
             close(descriptor)
             descriptor = -1
         }
@@ -314,9 +340,15 @@ package final class JournalFiles: @unchecked Sendable {
         var written = index
         if hasUnsyncedTransactions { written.updateNewestSegment(to: lastTransaction, bytes: lastTransactionEnd) }
         return JournalState(
-            index: written, writtenPosition: lastTransaction, durablePosition: index.lastPosition ?? lastDurableTransaction, history: history,
-            isNew: isNew, acknowledgedLimit: ackMark.acknowledgedLimit,
-            findings: findings, writerSeries: writerSeries)
+            index: written,
+            writtenPosition: lastTransaction,
+            durablePosition: index.lastPosition ?? lastDurableTransaction,
+            history: history,
+            isNew: isNew,
+            acknowledgedLimit: ackMark.acknowledgedLimit,
+            findings: findings,
+            writerSeries: writerSeries
+        )
     }
 
     // MARK: Purging
@@ -326,10 +358,11 @@ package final class JournalFiles: @unchecked Sendable {
         for segment in index.purge(upTo: position) { unlink(Self.path(directory, segment)) }
     }
 
-    /// Removes all files and restarts the journal after `position`. `history` describes the preceding log. If it does not end at
-    /// `position`, it is ignored and nothing older than `position` is known.
+    /// Removes all files and restarts the journal after `position`. `history` describes the preceding log. If it does
+    /// not end at `position`, it is ignored and nothing older than `position` is known.
     package func startOver(after position: Position, history before: LogHistory? = nil) throws(JournalProblem) {
-        let known = before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
+        let known =
+            before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
         // Write the `JournalStart` file first: it is ignored while any segment exists, and required once none does.
         try JournalStart.write(directory, Array(known.gtidState.suffix(Self.headerWritersMax)))
         try withEndResetOnError { () throws(JournalProblem) in try removeFiles(keeping: 0) }
@@ -347,8 +380,11 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Acknowledged position
 
-    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this copy.
-    package func limitAcknowledged(only position: Position) throws(JournalProblem) { try ackMark.overwrite(.upTo(position)) }
+    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer
+    /// counts this copy.
+    package func limitAcknowledged(only position: Position) throws(JournalProblem) {
+        try ackMark.overwrite(.upTo(position))
+    }
 
     /// The change is durable on return.
     package func markAcknowledgedUnknown() throws(JournalProblem) { try ackMark.overwrite(.unknown) }
@@ -368,8 +404,12 @@ package final class JournalFiles: @unchecked Sendable {
     }
 
     /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. Call `finishWriting` first.
-    func truncateFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
-        guard let at = index.segments.firstIndex(where: { $0.number == number }) else { preconditionFailure("a cut is in one of the files") }
+    func truncateFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?)
+        throws(JournalProblem)
+    {
+        guard let at = index.segments.firstIndex(where: { $0.number == number }) else {
+            preconditionFailure("a cut is in one of the files")
+        }
         try withEndResetOnError { () throws(JournalProblem) in
             try removeFiles(keeping: at + 1)
             let held = index.segments[at]

@@ -5,11 +5,12 @@ import Digests
 import Glibc
 import SystemIO
 
-/// The highest position that the node has acknowledged, stored in a file next to the journal. It reveals a shortened journal, even if a
-/// whole file is gone.
+/// The highest position that the node has acknowledged, stored in a file next to the journal. It reveals a shortened
+/// journal, even if a whole file is gone.
 ///
-/// The file holds one fixed-length record in its first sector, overwritten in place after each journal sync and before the acknowledgement
-/// is sent. The record is synced within a second. Until then only a power failure can bring back the previous record.
+/// The file holds one fixed-length record in its first sector, overwritten in place after each journal sync and before
+/// the acknowledgement is sent. The record is synced within a second. Until then only a power failure can bring back
+/// the previous record.
 ///
 /// Not thread-safe, except for `sync()`.
 package final class JournalMark: @unchecked Sendable {
@@ -50,7 +51,8 @@ package final class JournalMark: @unchecked Sendable {
     package let stateAtOpen: StateAtOpen
     package private(set) var acknowledgedLimit: AcknowledgedLimit
     private(set) var hasValidRecord: Bool
-    /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, never newer.
+    /// Whether the machine rebooted after the record was written. The record may then be older than the last
+    /// acknowledgement, never newer.
     let isFromEarlierBoot: Bool
     private let bootID: String
     private let descriptor: Int32
@@ -82,8 +84,12 @@ package final class JournalMark: @unchecked Sendable {
 
     private static func parse(_ bytes: ArraySlice<UInt8>) -> (start: String, promise: AcknowledgedLimit)? {
         guard bytes.count == recordBytes, bytes.last == UInt8(ascii: "\n") else { return nil }
-        let words = String(decoding: bytes.dropLast(), as: UTF8.self).split(separator: " ", omittingEmptySubsequences: true)
-        guard words.count == 4, words[0] == "acknowledged", Array(formatRecord(words[1...2]).utf8) == Array(bytes) else { return nil }
+        let words = String(decoding: bytes.dropLast(), as: UTF8.self).split(
+            separator: " ",
+            omittingEmptySubsequences: true
+        )
+        guard words.count == 4, words[0] == "acknowledged", Array(formatRecord(words[1...2]).utf8) == Array(bytes)
+        else { return nil }
         switch words[1] {
         case "?": return (String(words[2]), .unknown)
         case "-": return (String(words[2]), .upTo(.start))
@@ -111,7 +117,8 @@ package final class JournalMark: @unchecked Sendable {
 
     // MARK: Updating
 
-    /// Records that the journal is durable up to `position`. Call this before acknowledging the position. Never lowers the mark.
+    /// Records that the journal is durable up to `position`. Call this before acknowledging the position. Never lowers
+    /// the mark.
     package func raise(_ position: Position) throws(JournalProblem) {
         guard case .upTo(let old) = acknowledgedLimit, old != position, LogEnd(old) <= LogEnd(position) else { return }
         try write(.upTo(position))

@@ -32,15 +32,21 @@ package enum JournalProblem: Error, Sendable, CustomStringConvertible {
         case .badStartFile(let file, let why):
             "\(file) is damaged: \(why)"
         case .positionNotInJournal(let position, let after, let last):
-            "the journal can't be truncated after \(position): it holds what comes after \(after) up to \(last), and not that"
+            """
+            the journal can't be truncated after \(position): it holds what comes after \(after) up to \(last), and \
+            not that
+            """
         case .noBinlog(let directory): "\(directory) holds no binlog: binlog.index is missing or empty"
-        case .checkpointMissing(let file, let named): "\(file) says that recovery begins at \(named), which binlog.index does not name"
-        case .notInBinlog(let directory, let position): "the binlog in \(directory) does not hold what it should up to \(position)"
+        case .checkpointMissing(let file, let named):
+            "\(file) says that recovery begins at \(named), which binlog.index does not name"
+        case .notInBinlog(let directory, let position):
+            "the binlog in \(directory) does not hold what it should up to \(position)"
         case .readFailed(let problem): problem.description
         case .noGTIDListInHeader(let file): "\(file) has no GTID list in its header"
         case .otherDomain(let file, let gtid):
             "transaction \(gtid) in \(file) is not of domain 0: a master's database must keep gtid_domain_id=0"
-        case .goesBackwards(let file, let gtid, let after): "transaction \(gtid) in \(file) came after \(after): the binlog goes backwards"
+        case .goesBackwards(let file, let gtid, let after):
+            "transaction \(gtid) in \(file) came after \(after): the binlog goes backwards"
         }
     }
 }

@@ -62,7 +62,8 @@ package final class JournalReader: @unchecked Sendable {
     /// The transaction at which the last read stopped, because the planner has no approval for it.
     package private(set) var unapprovedChange: BulkChange?
 
-    /// The parts of the schema that the transactions for the slave's own database change. The caller removes them between reads.
+    /// The parts of the schema that the transactions for the slave's own database change. The caller removes them
+    /// between reads.
     package var schemaChanges: [(sequence: UInt64, scope: SchemaScope)] = []
 
     /// Creates a reader that produces dump packets, as a server with `serverID` would.
@@ -104,7 +105,8 @@ package final class JournalReader: @unchecked Sendable {
         return sequenceBeyondLimit > limit || awaitsApproval || awaitsShapeCheck
     }
 
-    /// Returns about one chunk of the next events, which may end inside a large event. Empty if there is nothing more to read.
+    /// Returns about one chunk of the next events, which may end inside a large event. Empty if there is nothing more
+    /// to read.
     package func read(_ index: JournalIndex, upTo limit: UInt64 = .max) throws(JournalReadProblem) -> [UInt8] {
         var out: [UInt8] = []
         sequenceBeyondLimit = nil
@@ -127,8 +129,8 @@ package final class JournalReader: @unchecked Sendable {
         return out
     }
 
-    /// Like `read`, but only from the page cache. Returns nil if the read would block or needs to open a file. It also returns nil on
-    /// errors, which `read` then reports.
+    /// Like `read`, but only from the page cache. Returns nil if the read would block or needs to open a file. It also
+    /// returns nil on errors, which `read` then reports.
     package func readCached(_ index: JournalIndex, upTo limit: UInt64 = .max) -> [UInt8]? {
         if isHeldBack(by: limit) { return nil }
         sequenceBeyondLimit = nil
@@ -140,11 +142,15 @@ package final class JournalReader: @unchecked Sendable {
         return out.isEmpty ? nil : out
     }
 
-    /// Returns a heartbeat for a caught-up replica. It uses the maximum offset, because the replica rejects one behind its own position.
+    /// Returns a heartbeat for a caught-up replica. It uses the maximum offset, because the replica rejects one behind
+    /// its own position.
     package func makeHeartbeatPacket() -> [UInt8] {
         var out: [UInt8] = []
         guard case .packets(let serverID) = outputFormat else { return out }
-        appendEventArray(ArtificialEvent.heartbeat(file: fileName, position: .max, serverID: serverID, checksum: Digests.crc32), &out)
+        appendEventArray(
+            ArtificialEvent.heartbeat(file: fileName, position: .max, serverID: serverID, checksum: Digests.crc32),
+            &out
+        )
         return out
     }
 
@@ -159,7 +165,8 @@ package final class JournalReader: @unchecked Sendable {
         }
     }
 
-    /// Opens a segment. A binlog dump starts each file with an artificial rotate event, the format description and a GTID list.
+    /// Opens a segment. A binlog dump starts each file with an artificial rotate event, the format description and a
+    /// GTID list.
     private func openSegment(_ next: JournalSegment, _ out: inout [UInt8]) throws(JournalReadProblem) {
         if descriptor >= 0 { close(descriptor) }
         let path = directory + "/" + next.fileName
@@ -172,15 +179,28 @@ package final class JournalReader: @unchecked Sendable {
         guard case .packets(let serverID) = outputFormat else { return }
         let keepsSession = planner?.options.controlsLogging ?? false
         appendEventArray(
-            ArtificialEvent.rotate(file: fileName, position: 4, serverID: serverID, keepsSession: keepsSession, checksum: Digests.crc32), &out)
+            ArtificialEvent.rotate(
+                file: fileName,
+                position: 4,
+                serverID: serverID,
+                keepsSession: keepsSession,
+                checksum: Digests.crc32
+            ),
+            &out
+        )
     }
 
-    private func readEvents(upTo end: Int, _ limit: UInt64, mayWait: Bool, _ out: inout [UInt8]) throws(JournalReadProblem) {
+    private func readEvents(upTo end: Int, _ limit: UInt64, mayWait: Bool, _ out: inout [UInt8])
+        throws(JournalReadProblem)
+    {
         try fillBuffer(min(Self.chunkBytes, end - offset), mayWait: mayWait)
         var at = partialEvent == nil ? 0 : try continueLargeEvent(&out)
         while at < buffer.count {
-            guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[at...])) }) else { break }
-            guard header.eventBytes >= EventHeader.byteCount, header.eventBytes <= end - offset - at else { throw .damaged(fileName, .truncated) }
+            guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[at...])) })
+            else { break }
+            guard header.eventBytes >= EventHeader.byteCount, header.eventBytes <= end - offset - at else {
+                throw .damaged(fileName, .truncated)
+            }
             if at + header.eventBytes > buffer.count {
                 // An event larger than a chunk is sent in pieces, the first of which is a full chunk.
                 if at == 0 {
@@ -225,7 +245,9 @@ package final class JournalReader: @unchecked Sendable {
         if planner != nil, !isSkippingTransaction {
             buffer.withUnsafeBytes(recordSchemaChanges)
             let next = typeOfEvent(at: header.eventBytes)
-            let endsStatement = buffer.withUnsafeBytes { splitter.begin($0, nextType: { next }) { appendEvent($0, &out) } }
+            let endsStatement = buffer.withUnsafeBytes {
+                splitter.begin($0, nextType: { next }) { appendEvent($0, &out) }
+            }
             if endsStatement { endPatch = .init(eventBytes: header.eventBytes) }
         }
         var packets = StreamingPacketWriter(payloadBytes: header.eventBytes + 1)
@@ -242,12 +264,13 @@ package final class JournalReader: @unchecked Sendable {
     /// Returns the type of the event at this offset from the buffer's start, even if the buffer ends before it.
     private func typeOfEvent(at start: Int) -> EventType? {
         let place = start + 4
-        let byte = place < buffer.count ? buffer[place] : (try? FileIO.read(descriptor, from: offset + place, count: 1))?.first
+        let byte =
+            place < buffer.count ? buffer[place] : (try? FileIO.read(descriptor, from: offset + place, count: 1))?.first
         return byte.map(EventType.init)
     }
 
-    /// Forwards the buffered part of the current large event and returns its length. If the checksum is wrong, the last piece is withheld, so
-    /// that the database discards the incomplete event.
+    /// Forwards the buffered part of the current large event and returns its length. If the checksum is wrong, the last
+    /// piece is withheld, so that the database discards the incomplete event.
     private func continueLargeEvent(_ out: inout [UInt8]) throws(JournalReadProblem) -> Int {
         guard var (sum, packets) = partialEvent else { return 0 }
         var piece = Array(buffer.prefix(sum.remainingBytes))
@@ -270,7 +293,9 @@ package final class JournalReader: @unchecked Sendable {
         let offset = offset
         do throws(SystemError) {
             buffer = try FileIO.readFully(count) { to, most, done in
-                mayWait ? pread(descriptor, to, most, off_t(offset + done)) : ddb_read_cached(descriptor, to, most, off_t(offset + done))
+                mayWait
+                    ? pread(descriptor, to, most, off_t(offset + done))
+                    : ddb_read_cached(descriptor, to, most, off_t(offset + done))
             }
             guard buffer.count == count else { throw SystemError("pread", EIO) }
         } catch {
@@ -280,20 +305,29 @@ package final class JournalReader: @unchecked Sendable {
 
     private func parseGTIDEvent(_ header: EventHeader, at start: Int) throws(JournalReadProblem) -> GTIDEvent {
         let result = buffer.withUnsafeBytes { bytes in
-            Result { () throws(BinlogError) in try GTIDEvent(event: UnsafeRawBufferPointer(rebasing: bytes[start...]), header: header) }
+            Result { () throws(BinlogError) in
+                try GTIDEvent(event: UnsafeRawBufferPointer(rebasing: bytes[start...]), header: header)
+            }
         }
         do throws(BinlogError) { return try result.get() } catch { throw .damaged(fileName, error) }
     }
 
-    /// Shows the gate the transactions from offset `start` of the buffer on. Returns the last sequence number that may be sent.
+    /// Shows the gate the transactions from offset `start` of the buffer on. Returns the last sequence number that may
+    /// be sent.
     private func examineShapes(
-        from first: GTIDEvent, at start: Int, upTo end: Int, _ limit: UInt64, mayWait: Bool
+        from first: GTIDEvent,
+        at start: Int,
+        upTo end: Int,
+        _ limit: UInt64,
+        mayWait: Bool
     ) throws(JournalReadProblem) -> UInt64 {
         guard var gate = shapeGate.take() else { return limit }
         defer { shapeGate = gate }
         guard first.gtid.sequence > gate.passedSequence else { return min(limit, gate.passedSequence) }
         gate.beginScan()
-        var next: Int? = Self.visitEvents(in: buffer[start...]) { gate.examine($1, $0, upTo: limit) }.map { offset + start + $0 }
+        var next: Int? = Self.visitEvents(in: buffer[start...]) { gate.examine($1, $0, upTo: limit) }.map {
+            offset + start + $0
+        }
         // The buffer cannot hold a transaction that begins at its start and is still undecided.
         if let rest = next, start == 0, mayWait, gate.passedSequence < first.gtid.sequence {
             next = try readAhead(from: rest, upTo: end) { header, event in
@@ -306,24 +340,35 @@ package final class JournalReader: @unchecked Sendable {
 
     /// Asks the planner about the transaction that begins at offset `start` of the buffer.
     private func plan(
-        _ header: EventHeader, _ first: GTIDEvent, at start: Int, upTo end: Int, _ limit: UInt64, mayWait: Bool, _ out: inout [UInt8]
+        _ header: EventHeader,
+        _ first: GTIDEvent,
+        at start: Int,
+        upTo end: Int,
+        _ limit: UInt64,
+        mayWait: Bool,
+        _ out: inout [UInt8]
     ) throws(JournalReadProblem) -> ApplyPlanner.Step {
         guard var planner, position.isFollowed(by: first.gtid) else { return .forward }
         defer { self.planner = planner }
         let result = buffer.withUnsafeBytes { bytes in
             Result { () throws(BinlogError) in
-                try planner.plan(UnsafeRawBufferPointer(rebasing: bytes[start...]), upTo: limit) { appendEvent($0, &out) }
+                try planner.plan(UnsafeRawBufferPointer(rebasing: bytes[start...]), upTo: limit) {
+                    appendEvent($0, &out)
+                }
             }
         }
         let step: ApplyPlanner.Step
         do throws(BinlogError) { step = try result.get() } catch { throw .damaged(fileName, error) }
         guard step == .incomplete, start == 0, mayWait else { return step }
         var rows = ChangedRows(limits: planner.rowLimits)
-        if planner.needsChangedRows(of: first.gtid) { try countRows(&rows, from: offset + header.eventBytes, upTo: end) }
+        if planner.needsChangedRows(of: first.gtid) {
+            try countRows(&rows, from: offset + header.eventBytes, upTo: end)
+        }
         return planner.planLarge(header, first, rows) { appendEvent($0, &out) }
     }
 
-    /// Reads ahead to the next transaction. It skips events that are larger than a chunk, each of which has only one row.
+    /// Reads ahead to the next transaction. It skips events that are larger than a chunk, each of which has only one
+    /// row.
     private func countRows(_ rows: inout ChangedRows, from start: Int, upTo end: Int) throws(JournalReadProblem) {
         _ = try readAhead(from: start, upTo: end) { header, event in
             guard header.type != .gtid else { return false }
@@ -332,20 +377,27 @@ package final class JournalReader: @unchecked Sendable {
         }
     }
 
-    /// Visits the file's events until `visit` returns false, and then returns nil. An event that is larger than a chunk has no bytes.
+    /// Visits the file's events until `visit` returns false, and then returns nil. An event that is larger than a chunk
+    /// has no bytes.
     private func readAhead(
-        from start: Int, upTo end: Int, visit: (EventHeader, UnsafeRawBufferPointer?) -> Bool
+        from start: Int,
+        upTo end: Int,
+        visit: (EventHeader, UnsafeRawBufferPointer?) -> Bool
     ) throws(JournalReadProblem) -> Int? {
         var next: Int = start
         while next < end {
             let chunk: [UInt8]
-            do throws(SystemError) { chunk = try FileIO.read(descriptor, from: next, count: min(Self.chunkBytes, end - next)) } catch {
+            do throws(SystemError) {
+                chunk = try FileIO.read(descriptor, from: next, count: min(Self.chunkBytes, end - next))
+            } catch {
                 throw .system(fileName, error)
             }
             guard let count = Self.visitEvents(in: chunk[...], visit) else { return nil }
             next += count
             guard count == 0 else { continue }
-            guard let header = chunk.withUnsafeBytes(EventHeader.init), header.eventBytes > chunk.count, header.eventBytes <= end - next else {
+            guard let header = chunk.withUnsafeBytes(EventHeader.init), header.eventBytes > chunk.count,
+                header.eventBytes <= end - next
+            else {
                 throw .damaged(fileName, .truncated)
             }
             guard visit(header, nil) else { return nil }
@@ -354,11 +406,17 @@ package final class JournalReader: @unchecked Sendable {
         return next
     }
 
-    /// Visits the complete events at the start of the bytes. Returns their length, or nil if `visit` has returned false.
-    private static func visitEvents(in events: ArraySlice<UInt8>, _ visit: (EventHeader, UnsafeRawBufferPointer) -> Bool) -> Int? {
+    /// Visits the complete events at the start of the bytes. Returns their length, or nil if `visit` has returned
+    /// false.
+    private static func visitEvents(
+        in events: ArraySlice<UInt8>,
+        _ visit: (EventHeader, UnsafeRawBufferPointer) -> Bool
+    ) -> Int? {
         events.withUnsafeBytes { bytes in
             var rest: UnsafeRawBufferPointer = bytes
-            while let header = EventHeader(rest), header.eventBytes >= EventHeader.byteCount, header.eventBytes <= rest.count {
+            while let header = EventHeader(rest), header.eventBytes >= EventHeader.byteCount,
+                header.eventBytes <= rest.count
+            {
                 guard visit(header, UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes])) else { return nil }
                 rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
             }
@@ -366,17 +424,24 @@ package final class JournalReader: @unchecked Sendable {
         }
     }
 
-    private func forwardEvent(_ header: EventHeader, _ range: Range<Int>, _ out: inout [UInt8]) throws(JournalReadProblem) {
+    private func forwardEvent(_ header: EventHeader, _ range: Range<Int>, _ out: inout [UInt8])
+        throws(JournalReadProblem)
+    {
         let result: Result<Void, BinlogError> = buffer.withUnsafeBytes { bytes in
             let event = UnsafeRawBufferPointer(rebasing: bytes[range])
-            // The data may have been corrupted on disk since it was written. Detect that here, before it reaches the database.
-            guard header.type == .formatDescription || verifyChecksum(event: event, Digests.crc32) else { return .failure(.badChecksum) }
+            // The data may have been corrupted on disk since it was written. Detect that here, before it reaches the
+            // database.
+            guard header.type == .formatDescription || verifyChecksum(event: event, Digests.crc32) else {
+                return .failure(.badChecksum)
+            }
             return Result { () throws(BinlogError) in try forwardEvent(header, event, end: range.upperBound, &out) }
         }
         if case .failure(let error) = result { throw .damaged(fileName, error) }
     }
 
-    private func forwardEvent(_ header: EventHeader, _ event: UnsafeRawBufferPointer, end: Int, _ out: inout [UInt8]) throws(BinlogError) {
+    private func forwardEvent(_ header: EventHeader, _ event: UnsafeRawBufferPointer, end: Int, _ out: inout [UInt8])
+        throws(BinlogError)
+    {
         switch header.type {
         case .formatDescription:
             let format = try FormatDescription(event: event, checksum: Digests.crc32)
@@ -384,7 +449,10 @@ package final class JournalReader: @unchecked Sendable {
         case .gtidList:
             guard case .packets(let serverID) = outputFormat else { return }
             let known = position.gtid.map { [$0] } ?? []
-            appendEventArray(ArtificialEvent.gtidList(known, serverID: serverID, endPosition: 0, checksum: Digests.crc32), &out)
+            appendEventArray(
+                ArtificialEvent.gtidList(known, serverID: serverID, endPosition: 0, checksum: Digests.crc32),
+                &out
+            )
         case .gtid:
             let gtid = try GTIDEvent(event: event, header: header).gtid
             isSkippingTransaction = gtid.sequence <= position.sequence
@@ -396,7 +464,9 @@ package final class JournalReader: @unchecked Sendable {
             guard !isSkippingTransaction else { return }
             guard planner != nil else { return appendEvent(event, &out) }
             recordSchemaChanges(event)
-            if let drop = FailedReplacement.drop(replacing: event, checksum: Digests.crc32) { return appendEventArray(drop, &out) }
+            if let drop = FailedReplacement.drop(replacing: event, checksum: Digests.crc32) {
+                return appendEventArray(drop, &out)
+            }
             splitter.forward(event, nextType: { typeOfEvent(at: end) }, Digests.crc32) { appendEvent($0, &out) }
         }
     }

@@ -11,7 +11,8 @@ package struct JournalFinding: Equatable, Sendable, CustomStringConvertible {
     package enum Kind: Equatable, Sendable {
         /// A crash left a torn tail in the newest file, which was truncated.
         case tornEnd
-        /// The journal now ends before the damage. The damaged file and all later ones are preserved in the given directory.
+        /// The journal now ends before the damage. The damaged file and all later ones are preserved in the given
+        /// directory.
         case damage(keptIn: String)
         /// An empty journal's start position is lost and must be taken from the database.
         case startLost
@@ -30,8 +31,8 @@ package struct JournalFinding: Equatable, Sendable, CustomStringConvertible {
     package var description: String { "\(file) at byte \(offset): \(reason)" }
 }
 
-/// Scans and repairs a journal's files. A torn tail is truncated. Everything after damage is moved aside, so that the node can fetch it
-/// again from another node. `JournalMark` shows whether acknowledged data is missing afterwards.
+/// Scans and repairs a journal's files. A torn tail is truncated. Everything after damage is moved aside, so that the
+/// node can fetch it again from another node. `JournalMark` shows whether acknowledged data is missing afterwards.
 package struct JournalRecovery {
     /// Only the most recent directories of damaged files are kept.
     static let damagedDirectoriesMax = 3
@@ -78,7 +79,9 @@ package struct JournalRecovery {
     }
 
     package mutating func scanAndRepair() throws(JournalProblem) {
-        let numbers = try DiskFile.names(in: directory).compactMap { $0.hasPrefix("journal.") ? UInt32($0.dropFirst(8)) : nil }.sorted()
+        let numbers = try DiskFile.names(in: directory).compactMap {
+            $0.hasPrefix("journal.") ? UInt32($0.dropFirst(8)) : nil
+        }.sorted()
         for (place, number) in numbers.enumerated() {
             guard try scanSegment(number, behind: numbers[(place + 1)...]) else { return }
         }
@@ -90,24 +93,42 @@ package struct JournalRecovery {
         if let previous = segments.last {
             guard previous.number + 1 == number else {
                 return try quarantineDamage(
-                    scanned, keeping: false, at: 0, "the file before it is missing: journal files are numbered without gaps", behind)
+                    scanned,
+                    keeping: false,
+                    at: 0,
+                    "the file before it is missing: journal files are numbered without gaps",
+                    behind
+                )
             }
             guard !scanned.hasValidHeader || scanned.segment.startsAfter == previous.lastPosition else {
-                let why = "it starts after \(scanned.segment.startsAfter), and the file before it ends with \(previous.lastPosition)"
+                let why =
+                    """
+                    it starts after \(scanned.segment.startsAfter), and the file before it ends with \
+                    \(previous.lastPosition)
+                    """
                 return try quarantineDamage(scanned, keeping: false, at: 0, why, behind)
             }
         }
         switch scanned.end {
-        case .clean where scanned.hasValidHeader && (behind.isEmpty || scanned.segment.sizeBytes == scanned.fileBytes): break
+        case .clean where scanned.hasValidHeader && (behind.isEmpty || scanned.segment.sizeBytes == scanned.fileBytes):
+            break
         case .clean where !behind.isEmpty:
-            return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: scanned.segment.sizeBytes, "it ends in zeros", behind)
+            return try quarantineDamage(
+                scanned,
+                keeping: scanned.hasValidHeader,
+                at: scanned.segment.sizeBytes,
+                "it ends in zeros",
+                behind
+            )
         case .clean: return try removeHeaderlessFile(scanned, at: scanned.segment.sizeBytes, "its header is incomplete")
-        case .torn(let at, let why) where !behind.isEmpty: return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
+        case .torn(let at, let why) where !behind.isEmpty:
+            return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
         case .torn(let at, let why) where !scanned.hasValidHeader: return try removeHeaderlessFile(scanned, at: at, why)
         case .torn(let at, let why): recordTornTail(scanned, at: at, why)
         case .damaged(let at, let why) where behind.isEmpty && scanned.hasValidHeader && isPowerFailureDamage(scanned):
             recordTornTail(scanned, at: at, why)
-        case .damaged(let at, let why): return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
+        case .damaged(let at, let why):
+            return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
         }
         addSegment(scanned)
         return true
@@ -115,26 +136,34 @@ package struct JournalRecovery {
 
     private mutating func addSegment(_ scanned: ScannedSegment) {
         let found = scanned.summary
-        // Files written by earlier releases may list too few writers in their header, so use the header only if it lists more than are known.
+        // Files written by earlier releases may list too few writers in their header, so use the header only if it
+        // lists more than are known.
         let head = LogHistory(state: found.initialGTIDState ?? [])
         if segments.isEmpty || head.runs.count > history.runs.count { history = head }
-        for gtid in found.lastGTIDPerServerRun where gtid.domain == 0 && gtid.sequence > history.end.sequence { history.append(gtid) }
+        for gtid in found.lastGTIDPerServerRun where gtid.domain == 0 && gtid.sequence > history.end.sequence {
+            history.append(gtid)
+        }
         segments.append(scanned.segment)
         format = found.formatDescription
     }
 
-    /// Whether a power failure explains the damage: it can leave a block unwritten before later ones, but never loses acknowledged data.
+    /// Whether a power failure explains the damage: it can leave a block unwritten before later ones, but never loses
+    /// acknowledged data.
     private func isPowerFailureDamage(_ scanned: ScannedSegment) -> Bool {
         ackMark.isFromEarlierBoot && LogEnd(scanned.segment.lastPosition) >= ackMark.acknowledgedLimit.logEnd
     }
 
     private mutating func recordTornTail(_ scanned: ScannedSegment, at offset: Int, _ why: String) {
         let bytes = scanned.fileBytes - scanned.segment.sizeBytes
-        findings.append(JournalFinding(kind: .tornEnd, file: scanned.path, offset: offset, removedBytes: bytes, reason: why))
+        findings.append(
+            JournalFinding(kind: .tornEnd, file: scanned.path, offset: offset, removedBytes: bytes, reason: why)
+        )
     }
 
     /// Removes a newest file whose header never reached the disk before a crash. Nothing in it was acknowledged.
-    private mutating func removeHeaderlessFile(_ scanned: ScannedSegment, at offset: Int, _ why: String) throws(JournalProblem) -> Bool {
+    private mutating func removeHeaderlessFile(_ scanned: ScannedSegment, at offset: Int, _ why: String)
+        throws(JournalProblem) -> Bool
+    {
         guard unlink(scanned.path) == 0 else { throw .system(scanned.path, SystemError("unlink")) }
         recordTornTail(scanned, at: offset, why)
         return false
@@ -142,17 +171,24 @@ package struct JournalRecovery {
 
     // MARK: Damage
 
-    /// Moves the damaged file and all later ones aside, newest first, so that recovery finds the damage again if it crashes midway. If
-    /// `keeping` is true, the valid part before the damage stays in the journal.
+    /// Moves the damaged file and all later ones aside, newest first, so that recovery finds the damage again if it
+    /// crashes midway. If `keeping` is true, the valid part before the damage stays in the journal.
     private mutating func quarantineDamage(
-        _ scanned: ScannedSegment, keeping: Bool, at offset: Int, _ why: String, _ behind: ArraySlice<UInt32>
+        _ scanned: ScannedSegment,
+        keeping: Bool,
+        at offset: Int,
+        _ why: String,
+        _ behind: ArraySlice<UInt32>
     ) throws(JournalProblem) -> Bool {
         // Mark the acknowledged position as unknown, so that the remainder is not mistaken for the whole log.
         if !ackMark.hasValidRecord { try ackMark.writeFirstRecord(.unknown) }
         let folder = try makeQuarantineDirectory()
         var bytes = scanned.fileBytes - (keeping ? scanned.segment.sizeBytes : 0)
         for number in behind.reversed() {
-            let path = JournalFiles.path(directory, JournalSegment(number: number, after: .start, last: .start, bytes: 0))
+            let path = JournalFiles.path(
+                directory,
+                JournalSegment(number: number, after: .start, last: .start, bytes: 0)
+            )
             var status = stat()
             if stat(path, &status) == 0 { bytes += Int(status.st_size) }
             try move(path, to: folder)
@@ -161,7 +197,15 @@ package struct JournalRecovery {
         try DiskFile.syncDirectory(folder)
         try DiskFile.syncDirectory(directory)
         if keeping { addSegment(scanned) }
-        findings.append(JournalFinding(kind: .damage(keptIn: folder), file: scanned.path, offset: offset, removedBytes: bytes, reason: why))
+        findings.append(
+            JournalFinding(
+                kind: .damage(keptIn: folder),
+                file: scanned.path,
+                offset: offset,
+                removedBytes: bytes,
+                reason: why
+            )
+        )
         return false
     }
 
@@ -170,8 +214,11 @@ package struct JournalRecovery {
     private func makeQuarantineDirectory() throws(JournalProblem) -> String {
         let kept = quarantineDirectory
         guard mkdir(kept, 0o700) == 0 || errno == EEXIST else { throw .system(kept, SystemError("mkdir")) }
-        let earlier = try DiskFile.names(in: kept).compactMap { $0.hasPrefix("damaged-") ? Int($0.dropFirst(8)) : nil }.sorted()
-        for number in earlier.dropLast(Self.damagedDirectoriesMax - 1) { try removeDirectory("\(kept)/damaged-\(number)") }
+        let earlier = try DiskFile.names(in: kept).compactMap { $0.hasPrefix("damaged-") ? Int($0.dropFirst(8)) : nil }
+            .sorted()
+        for number in earlier.dropLast(Self.damagedDirectoriesMax - 1) {
+            try removeDirectory("\(kept)/damaged-\(number)")
+        }
         let folder = "\(kept)/damaged-\((earlier.last ?? 0) + 1)"
         guard mkdir(folder, 0o700) == 0 else { throw .system(folder, SystemError("mkdir")) }
         try DiskFile.syncDirectory(kept)

@@ -10,7 +10,8 @@ package struct ScannedSegment {
     package enum TailState: Equatable {
         /// Nothing follows the valid data, except possibly preallocated zeros.
         case clean
-        /// The valid data is followed by invalid data and no further valid event, as after a crash. The string gives the reason.
+        /// The valid data is followed by invalid data and no further valid event, as after a crash. The string gives
+        /// the reason.
         case torn(at: Int, String)
         /// Valid events follow invalid data, which a process crash cannot cause.
         case damaged(at: Int, String)
@@ -42,10 +43,17 @@ package struct ScannedSegment {
         summary = scanner.summary
         end = try Self.end(scanner, fault, descriptor, path)
         let after = summary.initialGTIDState?.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start
-        segment = JournalSegment(number: number, after: after, last: summary.lastGTID.map { Position($0) } ?? after, bytes: Int(summary.validBytes))
+        segment = JournalSegment(
+            number: number,
+            after: after,
+            last: summary.lastGTID.map { Position($0) } ?? after,
+            bytes: Int(summary.validBytes)
+        )
     }
 
-    private static func scan(_ descriptor: Int32, _ path: String, _ scanner: inout JournalScanner) throws(JournalProblem) -> JournalFault? {
+    private static func scan(_ descriptor: Int32, _ path: String, _ scanner: inout JournalScanner)
+        throws(JournalProblem) -> JournalFault?
+    {
         var offset = 0
         while true {
             let chunk = try DiskFile.read(descriptor, path, from: offset, count: chunkBytes)
@@ -62,17 +70,23 @@ package struct ScannedSegment {
     }
 
     private static func end(
-        _ scanner: JournalScanner, _ fault: JournalFault?, _ descriptor: Int32, _ path: String
+        _ scanner: JournalScanner,
+        _ fault: JournalFault?,
+        _ descriptor: Int32,
+        _ path: String
     ) throws(JournalProblem) -> TailState {
         let at = Int(fault?.offset ?? scanner.offset)
         let open = scanner.summary.openGroup
         let hasRest = try holdsMoreThanZeros(descriptor, path, from: at)
         if !hasRest, open == nil { return .clean }
         let why = hasRest ? "\(fault?.error ?? .truncated)" : open.map { "transaction \($0) is incomplete" } ?? ""
-        return try BinlogFileReader.firstValidEvent(in: path, from: at) == nil ? .torn(at: at, why) : .damaged(at: at, why)
+        return try BinlogFileReader.firstValidEvent(in: path, from: at) == nil
+            ? .torn(at: at, why) : .damaged(at: at, why)
     }
 
-    private static func holdsMoreThanZeros(_ descriptor: Int32, _ path: String, from start: Int) throws(JournalProblem) -> Bool {
+    private static func holdsMoreThanZeros(_ descriptor: Int32, _ path: String, from start: Int) throws(JournalProblem)
+        -> Bool
+    {
         var offset = start
         while true {
             let chunk = try DiskFile.read(descriptor, path, from: offset, count: chunkBytes)

@@ -14,7 +14,8 @@ package struct ShapeCheck: Sendable {
 /// The finding that the tables of one transaction have the shapes of its rows.
 package struct ShapeApproval: Sendable {
     package let gtid: GTID
-    /// The shapes that later transactions may rely on, each with the state of its table's definition file before the comparison.
+    /// The shapes that later transactions may rely on, each with the state of its table's definition file before the
+    /// comparison.
     package let stamps: [TableShape: FileStamp?]
 
     package init(gtid: GTID, stamps: [TableShape: FileStamp?]) {
@@ -23,7 +24,8 @@ package struct ShapeApproval: Sendable {
     }
 }
 
-/// Lets a transaction through to the slave's database only if each of its tables is known to have the shape of its rows.
+/// Lets a transaction through to the slave's database only if each of its tables is known to have the shape of its
+/// rows.
 ///
 /// A comparison holds until the table's definition file changes, which also reveals DDL that is in no log.
 package struct ShapeGate {
@@ -61,14 +63,18 @@ package struct ShapeGate {
     /// Whether another scan would stop at the same transaction.
     var isWaiting: Bool {
         guard let pendingCheck else { return false }
-        return pendingCheck.shapes.isEmpty ? appliedSequence < pendingCheck.ddlSequence : approvedGTID != pendingCheck.gtid
+        return pendingCheck.shapes.isEmpty
+            ? appliedSequence < pendingCheck.ddlSequence : approvedGTID != pendingCheck.gtid
     }
 
     package mutating func approve(_ approval: ShapeApproval) {
         guard approvedGTID != approval.gtid else { return }
         approvedGTID = approval.gtid
         if evidence.count > Self.shapeCountMax { evidence = [:] }
-        let recent: Evidence = .recent(untilMs: MonotonicClock.nowMs() + Self.evidenceWithoutFileMs, ddlSequence: ddlSequence)
+        let recent: Evidence = .recent(
+            untilMs: MonotonicClock.nowMs() + Self.evidenceWithoutFileMs,
+            ddlSequence: ddlSequence
+        )
         for (shape, stamp) in approval.stamps { evidence[shape] = stamp.map(Evidence.file) ?? recent }
     }
 
@@ -86,7 +92,9 @@ package struct ShapeGate {
         if header.type == .gtid {
             endTransaction()
             // The reader reports a malformed event when it gets there.
-            guard pendingCheck == nil, let next = try? GTIDEvent(event: event, header: header), next.gtid.sequence <= limit else { return false }
+            guard pendingCheck == nil, let next = try? GTIDEvent(event: event, header: header),
+                next.gtid.sequence <= limit
+            else { return false }
             transaction = next
             return true
         }

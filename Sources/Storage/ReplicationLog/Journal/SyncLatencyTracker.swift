@@ -11,6 +11,7 @@ package struct SyncLatencyTracker: Sendable {
     package var isFast: Bool { consecutiveFastSyncs >= Self.fastSyncsRequired }
 
     package mutating func recordSync(in nanoseconds: UInt64) {
-        consecutiveFastSyncs = nanoseconds <= Self.fastSyncNsMax ? min(consecutiveFastSyncs + 1, Self.fastSyncsRequired) : 0
+        consecutiveFastSyncs =
+            nanoseconds <= Self.fastSyncNsMax ? min(consecutiveFastSyncs + 1, Self.fastSyncsRequired) : 0
     }
 }

@@ -19,15 +19,19 @@ package final class TruncatedTailWriter {
     private var writtenBytes = 0
     private var format: FormatDescription
 
-    /// `state` is the GTID state before the first transaction. The file appears at `path` only after `finish`, with a number added if that
-    /// name is taken.
+    /// `state` is the GTID state before the first transaction. The file appears at `path` only after `finish`, with a
+    /// number added if that name is taken.
     init(_ path: String, _ format: FormatDescription, after state: ArraySlice<GTID>) throws(JournalProblem) {
         self.path = path
         self.format = format
         directory = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
         temporaryPath = path + ".new"
         writeBuffer = [0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica
-        writeBuffer += ArtificialEvent.gtidList(Array(state), serverID: state.last?.serverID ?? 1, checksum: Digests.crc32)
+        writeBuffer += ArtificialEvent.gtidList(
+            Array(state),
+            serverID: state.last?.serverID ?? 1,
+            checksum: Digests.crc32
+        )
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
         descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(temporaryPath, SystemError("open")) }

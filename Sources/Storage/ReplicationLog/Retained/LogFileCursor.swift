@@ -29,13 +29,18 @@ package final class LogFileCursor: @unchecked Sendable {
         if !isMore { undeliveredBytes = try readEvents()[...] }
         defer { undeliveredBytes = undeliveredBytes.dropFirst(Self.chunkBytes) }
         let isLast = position >= file.end && undeliveredBytes.count <= Self.chunkBytes
-        return LogChunk(events: Array(undeliveredBytes.prefix(Self.chunkBytes)), isMore: isMore, last: isLast ? position : nil)
+        return LogChunk(
+            events: Array(undeliveredBytes.prefix(Self.chunkBytes)),
+            isMore: isMore,
+            last: isLast ? position : nil
+        )
     }
 
     /// Like `readEvents`, but begins as a server begins a binlog dump.
     package func readDumpEvents() throws(JournalProblem) -> [UInt8] {
         guard reader == nil else { return try readEvents() }
-        return ArtificialEvent.rotate(file: "retained.000001", position: 4, serverID: .max - 1, checksum: Digests.crc32) + (try readEvents())
+        return ArtificialEvent.rotate(file: "retained.000001", position: 4, serverID: .max - 1, checksum: Digests.crc32)
+            + (try readEvents())
     }
 
     /// Returns about one chunk of complete events. The first is the format description.
@@ -49,7 +54,9 @@ package final class LogFileCursor: @unchecked Sendable {
             case .formatDescription: out += try event.parseFormatDescription().bytesForResumingReplica(Digests.crc32)
             case .groupBegan(let gtid):
                 isSkippingTransaction = gtid.sequence <= position.sequence || gtid.writer == nil
-                guard isSkippingTransaction || position.isFollowed(by: gtid) else { throw event.damageError(.gap(gtid, after: position)) }
+                guard isSkippingTransaction || position.isFollowed(by: gtid) else {
+                    throw event.damageError(.gap(gtid, after: position))
+                }
                 if !isSkippingTransaction { out += event.bytes }
             case .groupContinued: if !isSkippingTransaction { out += event.bytes }
             case .groupEnded(let gtid):

@@ -16,10 +16,11 @@ package struct LogFile: Equatable, Sendable {
     }
 }
 
-/// The oldest part of a node's log: hard links to journal files that the database has applied, and to binlog files that it has written.
+/// The oldest part of a node's log: hard links to journal files that the database has applied, and to binlog files that
+/// it has written.
 ///
-/// The files are contiguous. Their names are the positions at which they start and end, so the directory needs no index. No commit depends
-/// on them: if one is lost, a node that needs it takes a snapshot instead.
+/// The files are contiguous. Their names are the positions at which they start and end, so the directory needs no
+/// index. No commit depends on them: if one is lost, a node that needs it takes a snapshot instead.
 package struct RetainedLog {
     package struct Entry {
         package let file: LogFile
@@ -53,8 +54,12 @@ package struct RetainedLog {
     /// Links the files, which must be in order. If one leaves a gap, the older ones are removed.
     package mutating func add(_ files: [LogFile], nowMs: Int) throws(JournalProblem) {
         for file in files where file.startsAfter < file.end && end ?? .start < file.end {
-            guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
-            let path = directory + "/" + [file.startsAfter, file.end].map { $0.gtid?.description ?? "start" }.joined(separator: "_")
+            guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
+                throw .system(directory, SystemError("mkdir"))
+            }
+            let path =
+                directory + "/"
+                + [file.startsAfter, file.end].map { $0.gtid?.description ?? "start" }.joined(separator: "_")
             guard link(file.path, path) == 0 || errno == EEXIST else { throw .system(file.path, SystemError("link")) }
             append(LogFile(path: path, after: file.startsAfter, end: file.end), nowMs: nowMs)
         }
@@ -65,7 +70,9 @@ package struct RetainedLog {
             unlink(entries.removeLast().file.path)
         }
         var status = stat()
-        entries.append(Entry(file: file, bytes: stat(file.path, &status) == 0 ? Int(status.st_size) : 0, seenAtMs: nowMs))
+        entries.append(
+            Entry(file: file, bytes: stat(file.path, &status) == 0 ? Int(status.st_size) : 0, seenAtMs: nowMs)
+        )
     }
 
     /// Removes the oldest entry, and returns the path that the caller must unlink.

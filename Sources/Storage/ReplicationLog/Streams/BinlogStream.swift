@@ -11,7 +11,8 @@ import Replication
 import SchemaCatalog
 import SystemIO
 
-/// Streams the master's binlog from a given position as link frames. A lost binlog reader is reopened at the same position.
+/// Streams the master's binlog from a given position as link frames. A lost binlog reader is reopened at the same
+/// position.
 @LoopActor package final class BinlogStream: IterationEndWork {
     /// The consumer's callbacks and options.
     package struct Consumer {
@@ -25,7 +26,8 @@ import SystemIO
         package var readsAhead: @LoopActor () -> Bool = { false }
         /// Called with the position up to which the binlog is durable.
         package var onSynced: @LoopActor (Position) -> Void = { _ in }
-        /// Called when the database skipped sequence numbers before a waiting commit. No other node accepts that transaction.
+        /// Called when the database skipped sequence numbers before a waiting commit. No other node accepts that
+        /// transaction.
         package var onSequenceGap: @LoopActor (String) -> Void = { _ in }
         /// Whether the stream tells the `SchemaReader` about DDL.
         package var reportsDDL: Bool = false
@@ -33,7 +35,10 @@ import SystemIO
         /// Called when the master's binlog lacks the next transaction or cannot be shipped.
         package let onBinlogUnavailable: @LoopActor (String) -> Void
 
-        package init(take: @escaping @LoopActor ([UInt8], Position, Bool) -> Bool, gone: @escaping @LoopActor (String) -> Void) {
+        package init(
+            take: @escaping @LoopActor ([UInt8], Position, Bool) -> Bool,
+            gone: @escaping @LoopActor (String) -> Void
+        ) {
             self.consumeFrame = take
             self.onBinlogUnavailable = gone
         }
@@ -47,7 +52,8 @@ import SystemIO
 
     private static let batchBytes = 64 << 10
     private static let retryMs = 250
-    /// Above this transaction rate, pause after each batch so that the next is larger. Every node pays the per-batch overhead.
+    /// Above this transaction rate, pause after each batch so that the next is larger. Every node pays the per-batch
+    /// overhead.
     private static let batchingRateThreshold = 1000
     private static let batchingPauseMs = 5
 
@@ -75,14 +81,17 @@ import SystemIO
     package private(set) var lastTransaction: Position
     private var readAheadTail: BinlogTail?
     private var mayReadAhead = true
-    /// The last transaction that the database sent, and has therefore synced, and the last such position reported to the consumer.
+    /// The last transaction that the database sent, and has therefore synced, and the last such position reported to
+    /// the consumer.
     private var (syncedPosition, reportedSyncedPosition) = (Position.start, Position.start)
     /// The database has sent everything up to here.
     package var lastSent: Position { max(syncedPosition, streamStart) }
     package private(set) var formatDescriptionFrame: [UInt8] = []
 
-    /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a caught-up consumer.
-    package init(_ owner: ReplicationLog, after position: Position, serverID: UInt32, gathers: Bool, _ reader: Consumer) {
+    /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a
+    /// caught-up consumer.
+    package init(_ owner: ReplicationLog, after position: Position, serverID: UInt32, gathers: Bool, _ reader: Consumer)
+    {
         self.replicationLog = owner
         self.serverID = serverID
         self.batchesUnderLoad = gathers
@@ -93,16 +102,24 @@ import SystemIO
     }
 
     private func openReader() {
-        guard let consumer, let target = replicationLog.database.administratorTarget, consumer.isDatabaseReady() else { return scheduleReopen() }
+        guard let consumer, let target = replicationLog.database.administratorTarget, consumer.isDatabaseReady() else {
+            return scheduleReopen()
+        }
         groupTracker.reset()
         largeEventHandling = nil
         pendingAcks.reset()
         readAheadTail?.closeFile()
         consumerHasRoom = true
-        // Restart before any commits that still wait: the database requests their acks again only if the new reader rereads them.
-        readerStart = consumer.delaysCommits ? min(lastTransaction, max(releasedPosition, streamStart)) : lastTransaction
+        // Restart before any commits that still wait: the database requests their acks again only if the new reader
+        // rereads them.
+        readerStart =
+            consumer.delaysCommits ? min(lastTransaction, max(releasedPosition, streamStart)) : lastTransaction
         binlogReader = BinlogReader(
-            replicationLog.loop, target, after: readerStart, serverID: serverID, semiSync: consumer.delaysCommits
+            replicationLog.loop,
+            target,
+            after: readerStart,
+            serverID: serverID,
+            semiSync: consumer.delaysCommits
         ) { [weak self] event, wantsAck in
             self?.receiveEvent(event, wantsAck) ?? false
         } more: { [weak self] piece, isLast in
@@ -122,7 +139,8 @@ import SystemIO
         do throws(BinlogError) {
             return try processEvent(event, wantsAck)
         } catch .groupInterrupted {
-            // The database crashed while writing the previous transaction, which the slave drops. Process this event again.
+            // The database crashed while writing the previous transaction, which the slave drops. Process this event
+            // again.
             do throws(BinlogError) { return try processEvent(event, wantsAck) } catch { return endWithError(error) }
         } catch {
             return endWithError(error)
@@ -169,7 +187,12 @@ import SystemIO
     }
 
     /// `bytes` are the last bytes of the transaction.
-    private func completeTransaction(_ gtid: GTID, _ bytes: UnsafeRawBufferPointer, isMore: Bool = false, _ wantsAck: Bool) -> Bool {
+    private func completeTransaction(
+        _ gtid: GTID,
+        _ bytes: UnsafeRawBufferPointer,
+        isMore: Bool = false,
+        _ wantsAck: Bool
+    ) -> Bool {
         lastTransaction = Position(gtid)
         recordSynced(lastTransaction)
         if wantsAck { addWaitingCommit(lastTransaction) }
@@ -181,18 +204,21 @@ import SystemIO
         return false
     }
 
-    /// Sequence numbers are consecutive unless the database was told to skip some. The skipped ones are then in no binlog.
+    /// Sequence numbers are consecutive unless the database was told to skip some. The skipped ones are then in no
+    /// binlog.
     private func checkForGap(_ gtid: GTID) throws(BinlogError) {
         // Transactions of other GTID domains are passed on. The slaves reject and report them.
         guard gtid.domain == 0, !lastTransaction.isFollowed(by: gtid) else { return }
         let gap = BinlogError.gap(gtid, after: lastTransaction)
-        // If commits wait for this stream, it must keep running. The slaves detect the gap themselves and reject the transaction.
+        // If commits wait for this stream, it must keep running. The slaves detect the gap themselves and reject the
+        // transaction.
         guard consumer?.delaysCommits ?? false else { throw gap }
         replicationLog.log.error("the binlog has a GTID gap, which no slave accepts", ["why": gap.description])
         consumer?.onSequenceGap(gap.description)
     }
 
-    /// Skips an event that was already read, by an earlier binlog reader or by read-ahead. Returns nil if the event is new.
+    /// Skips an event that was already read, by an earlier binlog reader or by read-ahead. Returns nil if the event is
+    /// new.
     private func skipIfAlreadyRead(_ step: EventStep, _ wantsAck: Bool) -> Bool? {
         let gtid: GTID? =
             switch step {
@@ -200,7 +226,9 @@ import SystemIO
             case .groupBegan, .groupContinued: groupTracker.openGroup
             case .ignored, .formatDescription: nil
             }
-        guard let gtid, gtid.sequence > readerStart.sequence, gtid.sequence <= lastTransaction.sequence else { return nil }
+        guard let gtid, gtid.sequence > readerStart.sequence, gtid.sequence <= lastTransaction.sequence else {
+            return nil
+        }
         if case .groupEnded = step {
             recordSynced(Position(gtid))
             if wantsAck { addWaitingCommit(Position(gtid)) }
@@ -211,7 +239,11 @@ import SystemIO
     private func recordSynced(_ position: Position) {
         if consumer?.delaysCommits ?? false {
             let previous: Position = max(syncedPosition, streamStart)
-            replicationLog.database.appliedPosition.recordPendingCommit(position, after: previous, endingAt: pendingAcks.coordinates)
+            replicationLog.database.appliedPosition.recordPendingCommit(
+                position,
+                after: previous,
+                endingAt: pendingAcks.coordinates
+            )
         }
         syncedPosition = position
         if readAheadTail == nil, consumer?.readsAhead() ?? false { startReadAhead() }
@@ -223,11 +255,15 @@ import SystemIO
         guard mayReadAhead else { return }
         do throws(SystemError) {
             try replicationLog.directory.storeSentUnsyncedWrites()
-            readAheadTail = try BinlogTail(replicationLog.loop, directory: replicationLog.binlogDirectory) { [weak self] in self?.readAhead() }
+            readAheadTail = try BinlogTail(replicationLog.loop, directory: replicationLog.binlogDirectory) {
+                [weak self] in self?.readAhead()
+            }
         } catch {
             mayReadAhead = false
             replicationLog.log.warning(
-                "binlog read-ahead is disabled; slaves receive transactions only after this node has synced them", ["why": "\(error)"])
+                "binlog read-ahead is disabled; slaves receive transactions only after this node has synced them",
+                ["why": "\(error)"]
+            )
         }
     }
 
@@ -287,7 +323,9 @@ import SystemIO
             reportedSyncedPosition = syncedPosition
             consumer?.onSynced(syncedPosition)
         }
-        guard batchesUnderLoad, !isPausedForBatching, transactionRate.perSecond >= Self.batchingRateThreshold else { return }
+        guard batchesUnderLoad, !isPausedForBatching, transactionRate.perSecond >= Self.batchingRateThreshold else {
+            return
+        }
         isPausedForBatching = true
         binlogReader?.pause()
         replicationLog.loop.after(milliseconds: Self.batchingPauseMs) { [weak self] in
@@ -300,7 +338,10 @@ import SystemIO
         guard batch.eventBytes > 0, let consumer else { return }
         let compresses = replicationLog.settings.compressesEvents
         consumerHasRoom = consumer.consumeFrame(
-            compresses ? batch.finishFrame(Compression.deflated) : batch.finishFrame(), lastTransaction, isMidTransaction)
+            compresses ? batch.finishFrame(Compression.deflated) : batch.finishFrame(),
+            lastTransaction,
+            isMidTransaction
+        )
     }
 
     private func readerEnded(_ end: BinlogReaderEnd) {
@@ -311,7 +352,10 @@ import SystemIO
             close()
             gone?(explanation)
         case .lost(let why), .refused(let why):
-            replicationLog.log.warning("the binlog reader was interrupted; restarting it", ["reader": "\(serverID)", "why": why])
+            replicationLog.log.warning(
+                "the binlog reader was interrupted; restarting it",
+                ["reader": "\(serverID)", "why": why]
+            )
             scheduleReopen()
         }
     }

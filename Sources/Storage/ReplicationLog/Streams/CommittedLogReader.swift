@@ -5,10 +5,13 @@ package import EventLoop
 import LocalDatabase
 import MariaDBConnector
 
-/// Reads committed transactions from the binlog, and pins what it has not read yet. See `ReplicationLog.committedTransactions`.
+/// Reads committed transactions from the binlog, and pins what it has not read yet. See
+/// `ReplicationLog.committedTransactions`.
 @LoopActor package final class CommittedLogReader {
-    /// Receives one event of a transaction, valid only during the call. Returning false pauses the reader until `resume`.
-    package typealias Consumer = @LoopActor (_ transaction: GTID, _ event: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool
+    /// Receives one event of a transaction, valid only during the call. Returning false pauses the reader until
+    /// `resume`.
+    package typealias Consumer =
+        @LoopActor (_ transaction: GTID, _ event: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool
 
     /// The timeout of one wait for a commit. The reader then waits again.
     private static let commitWaitMs = 10_000
@@ -21,7 +24,8 @@ import MariaDBConnector
     package private(set) var isPositionGone: Bool = false
     private let loop: EventLoop
     private let appliedPosition: AppliedPosition
-    /// The value of `AppliedPosition.generation` at the start. If that changes, the database may have rolled back buffered transactions.
+    /// The value of `AppliedPosition.generation` at the start. If that changes, the database may have rolled back
+    /// buffered transactions.
     private let term: Int
     private let consume: Consumer
     private var onFailure: (@LoopActor (String) -> Void)?
@@ -30,7 +34,13 @@ import MariaDBConnector
     private var retentionPin: RetentionPin?
     private var commitWait: AppliedPosition.WaitHandle?
 
-    init(_ log: ReplicationLog, after start: Position, readerID: UInt32, consume: @escaping Consumer, failed: @escaping @LoopActor (String) -> Void) {
+    init(
+        _ log: ReplicationLog,
+        after start: Position,
+        readerID: UInt32,
+        consume: @escaping Consumer,
+        failed: @escaping @LoopActor (String) -> Void
+    ) {
         position = start
         loop = log.loop
         appliedPosition = log.database.appliedPosition
@@ -39,11 +49,19 @@ import MariaDBConnector
         self.onFailure = failed
         let isPartial = log.directory.state.hasPartialBinlog
         guard let target = log.database.administratorTarget, !isPartial else {
-            loop.after(milliseconds: 0) { [self] in fail(isPartial ? "the database's binlog is partial" : "the database is down") }
+            loop.after(milliseconds: 0) { [self] in
+                fail(isPartial ? "the database's binlog is partial" : "the database is down")
+            }
             return
         }
         retentionPin = log.retainLog { [self] in position }
-        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID, pauseSecondsMax: Self.pauseSecondsMax) { [self] event, _ in
+        binlogReader = BinlogReader(
+            loop,
+            target,
+            after: start,
+            serverID: readerID,
+            pauseSecondsMax: Self.pauseSecondsMax
+        ) { [self] event, _ in
             log.recordBinlogUse()
             return received(event)
         } ended: { [self] end in
@@ -86,12 +104,15 @@ import MariaDBConnector
 
     /// Delays a transaction until it is committed, because a master's binlog contains it before a quorum stores it.
     private func awaitCommit(of gtid: GTID, firstEvent: [UInt8]) {
-        let pending = appliedPosition.wait(for: Position(gtid), milliseconds: Self.commitWaitMs, on: loop) { [self] isCommitted in
+        let pending = appliedPosition.wait(for: Position(gtid), milliseconds: Self.commitWaitMs, on: loop) {
+            [self] isCommitted in
             commitWait = nil
             guard appliedPosition.generation == term else { return fail("this node is no longer master") }
             guard isCommitted else { return awaitCommit(of: gtid, firstEvent: firstEvent) }
             // Resume in a later loop turn, because the binlog reader may not have paused yet.
-            if firstEvent.withUnsafeBytes({ consume(gtid, $0, false) }) { loop.after(milliseconds: 0) { [self] in resume() } }
+            if firstEvent.withUnsafeBytes({ consume(gtid, $0, false) }) {
+                loop.after(milliseconds: 0) { [self] in resume() }
+            }
         }
         if pending != nil { commitWait = pending }
     }

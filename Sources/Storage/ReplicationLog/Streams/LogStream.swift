@@ -28,8 +28,10 @@ extension BinlogStream: LogStream {}
     private var isClosed = false
 
     package init(
-        _ loop: EventLoop, next: @escaping @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?,
-        take: @escaping @LoopActor ([UInt8], Position?) -> Bool, failed: @escaping @LoopActor (String) -> Void
+        _ loop: EventLoop,
+        next: @escaping @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?,
+        take: @escaping @LoopActor ([UInt8], Position?) -> Bool,
+        failed: @escaping @LoopActor (String) -> Void
     ) {
         self.loop = loop
         self.nextReadOperation = next
@@ -79,7 +81,10 @@ extension BinlogStream: LogStream {}
 extension FileStream {
     /// Streams the journal after `position`. A new master ships its journal before its database has applied it.
     package static func ofJournal(
-        _ loop: EventLoop, _ journal: Journal, after position: Position, take: @escaping @LoopActor ([UInt8]) -> Bool,
+        _ loop: EventLoop,
+        _ journal: Journal,
+        after position: Position,
+        take: @escaping @LoopActor ([UInt8]) -> Bool,
         failed: @escaping @LoopActor (String) -> Void
     ) -> FileStream {
         let reader = JournalReader(directory: journal.directory, after: position)
@@ -90,16 +95,24 @@ extension FileStream {
                 guard reader.hasUnreadData(in: index) else { return nil }
                 return { () throws(JournalProblem) in
                     let isMore = reader.isWithinEvent
-                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch {
+                    do throws(JournalReadProblem) {
+                        return LogChunk(events: try reader.read(index), isMore: isMore)
+                    } catch {
                         throw .readFailed(error)
                     }
                 }
-            }, take: { frame, _ in take(frame) }, failed: failed)
+            },
+            take: { frame, _ in take(frame) },
+            failed: failed
+        )
     }
 
     /// Streams a file after `position`. The last frame comes with the position at which the file ends.
     package static func ofFile(
-        _ loop: EventLoop, _ file: LogFile, after position: Position, take: @escaping @LoopActor ([UInt8], Position?) -> Bool,
+        _ loop: EventLoop,
+        _ file: LogFile,
+        after position: Position,
+        take: @escaping @LoopActor ([UInt8], Position?) -> Bool,
         failed: @escaping @LoopActor (String) -> Void
     ) -> FileStream {
         let cursor = LogFileCursor(file, after: position)
@@ -108,6 +121,9 @@ extension FileStream {
             next: {
                 guard !cursor.isAtEnd else { return nil }
                 return { () throws(JournalProblem) in try cursor.readChunk() }
-            }, take: take, failed: failed)
+            },
+            take: take,
+            failed: failed
+        )
     }
 }

@@ -15,8 +15,8 @@ final class FileRun {
 
     /// Codes by which a node refuses what its rules refuse.
     private static let refusals: Set<String> = [
-        "DROP-REFUSED", "DATABASE-REFUSED", "ADMIN-REFUSED", "NODE-OWNED", "FILES-REFUSED", "UNKNOWN-STATEMENT", "MULTI-REFUSED",
-        "NOT-REPEATABLE", "DIAGNOSTICS-GONE",
+        "DROP-REFUSED", "DATABASE-REFUSED", "ADMIN-REFUSED", "NODE-OWNED", "FILES-REFUSED", "UNKNOWN-STATEMENT",
+        "MULTI-REFUSED", "NOT-REPEATABLE", "DIAGNOSTICS-GONE",
     ]
 
     init(_ name: String, _ known: KnownDifferences, _ cluster: SuiteCluster, _ server: PlainServer) throws(Failure) {
@@ -31,7 +31,9 @@ final class FileRun {
     func begin() throws(Failure) {
         for sql in ["DROP DATABASE IF EXISTS test", "CREATE DATABASE test", "USE test"] {
             let (own, other) = (onNode(Array(sql.utf8)), plain.run(sql))
-            guard own.failure == nil, other.failure == nil else { throw Failure("\(name): \(sql): \(own.explanation); plain: \(other.explanation)") }
+            guard own.failure == nil, other.failure == nil else {
+                throw Failure("\(name): \(sql): \(own.explanation); plain: \(other.explanation)")
+            }
         }
     }
 
@@ -47,7 +49,12 @@ final class FileRun {
         let own = onNode(statement.sql)
         // What the node does not run is not run on the other side either, so that both go on alike.
         if let failure = own.failure, Self.refusals.contains(failure.code) {
-            findings.append("\(name):\(statement.line): refused \(failure.code): \(statement.text.prefix(200)) -> \(failure.message.prefix(200))")
+            findings.append(
+                """
+                \(name):\(statement.line): refused \(failure.code): \(statement.text.prefix(200)) -> \
+                \(failure.message.prefix(200))
+                """
+            )
             return .refused(failure.code)
         }
         var other = plain.run(statement.sql)
@@ -63,7 +70,12 @@ final class FileRun {
         if own.failure?.code == "1227", Self.runsTexts(statement.text) {
             return .known("within routines and prepared statements clients have the rights of their account alone")
         }
-        findings.append("\(name):\(statement.line): \(statement.text.prefix(300))\n    node:  \(own.explanation)\n    plain: \(other.explanation)")
+        findings.append(
+            """
+            \(name):\(statement.line): \(statement.text.prefix(300))\n    node:  \(own.explanation)\n    plain: \
+            \(other.explanation)
+            """
+        )
         return .different
     }
 
@@ -71,21 +83,22 @@ final class FileRun {
         ["CALL", "EXECUTE", "PREPARE"].contains { text.uppercased().hasPrefix($0) }
     }
 
-    /// ER_DBACCESS_DENIED_ERROR, ER_ACCESS_DENIED_ERROR, ER_PASSWORD_NO_MATCH (who may create users needs none), ER_TABLEACCESS_DENIED_ERROR,
-    /// ER_SPECIFIC_ACCESS_DENIED_ERROR, ER_PROCACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR
+    /// ER_DBACCESS_DENIED_ERROR, ER_ACCESS_DENIED_ERROR, ER_PASSWORD_NO_MATCH (who may create users needs none),
+    /// ER_TABLEACCESS_DENIED_ERROR, ER_SPECIFIC_ACCESS_DENIED_ERROR, ER_PROCACCESS_DENIED_ERROR,
+    /// ER_ACCESS_DENIED_NO_PASSWORD_ERROR
     private static let lackOfRights: Set<String> = ["1044", "1045", "1133", "1142", "1227", "1370", "1698"]
 
     /// Statements that set what a session has set with `SET @name`.
     private static let variables = """
-        SELECT CONCAT('SET @`', VARIABLE_NAME, '` = ', \
-        IF(VARIABLE_TYPE = 'VARCHAR' OR VARIABLE_VALUE IS NULL, QUOTE(VARIABLE_VALUE), VARIABLE_VALUE)) FROM information_schema.USER_VARIABLES
+        SELECT CONCAT('SET @`', VARIABLE_NAME, '` = ', IF(VARIABLE_TYPE = 'VARCHAR' OR VARIABLE_VALUE IS NULL, \
+        QUOTE(VARIABLE_VALUE), VARIABLE_VALUE)) FROM information_schema.USER_VARIABLES
         """
 
     private func administer(_ sql: [UInt8]) throws(Failure) -> StatementResult {
         let administrator = try server.connectAsAdministrator()
         let settings = """
-            SELECT DATABASE(), CONCAT('SET sql_mode=''', @@sql_mode, ''', character_set_client=', @@character_set_client, ', collation_connection=', \
-            @@collation_connection)
+            SELECT DATABASE(), CONCAT('SET sql_mode=''', @@sql_mode, ''', character_set_client=', \
+            @@character_set_client, ', collation_connection=', @@collation_connection)
             """
         let session = plain.run(settings).parts.first?.rows?.first
         if let mode = session?.last ?? nil { _ = administrator.run(mode) }
@@ -93,7 +106,9 @@ final class FileRun {
             if let set = row.first ?? nil { _ = administrator.run(set) }
         }
         if let database = session?.first ?? nil {
-            _ = administrator.run(Array("USE `".utf8) + database.flatMap { $0 == 0x60 ? [0x60, 0x60] : [$0] } + Array("`".utf8))
+            _ = administrator.run(
+                Array("USE `".utf8) + database.flatMap { $0 == 0x60 ? [0x60, 0x60] : [$0] } + Array("`".utf8)
+            )
         }
         return administrator.run(sql)
     }

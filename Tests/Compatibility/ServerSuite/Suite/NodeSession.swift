@@ -36,7 +36,10 @@ final class NodeSession {
                 part.rows?.append(values)
                 return false
             case .error(let failure), .endError(let failure):
-                result.failure = StatementResult.Failure(code: failure.code, message: String(decoding: failure.message, as: UTF8.self))
+                result.failure = StatementResult.Failure(
+                    code: failure.code,
+                    message: String(decoding: failure.message, as: UTF8.self)
+                )
                 return true
             }
         }

@@ -25,7 +25,9 @@ final class PlainClient {
 
     func run(_ sql: [UInt8]) -> StatementResult {
         var result = StatementResult()
-        let isSent = sql.withUnsafeBytes { mysql_real_query(mysql, $0.baseAddress?.assumingMemoryBound(to: CChar.self), UInt(sql.count)) == 0 }
+        let isSent = sql.withUnsafeBytes {
+            mysql_real_query(mysql, $0.baseAddress?.assumingMemoryBound(to: CChar.self), UInt(sql.count)) == 0
+        }
         guard isSent else {
             result.failure = failure
             return result
@@ -50,7 +52,9 @@ final class PlainClient {
     }
 
     /// Whether the server is gone, and this with it.
-    static func isGone(_ failure: StatementResult.Failure?) -> Bool { ["2006", "2013", "2055"].contains(failure?.code) }
+    static func isGone(_ failure: StatementResult.Failure?) -> Bool {
+        ["2006", "2013", "2055"].contains(failure?.code)
+    }
 
     private func nextPart() -> StatementResult.Part? {
         var part = StatementResult.Part()
@@ -62,10 +66,16 @@ final class PlainClient {
         }
         defer { mysql_free_result(stored) }
         let count = Int(mysql_num_fields(stored))
-        if let fields = mysql_fetch_fields(stored) { part.columns = (0..<count).map { String(cString: fields[$0].name) } }
+        if let fields = mysql_fetch_fields(stored) {
+            part.columns = (0..<count).map { String(cString: fields[$0].name) }
+        }
         var rows: [[[UInt8]?]] = []
         while let row = mysql_fetch_row(stored), let lengths = mysql_fetch_lengths(stored) {
-            rows.append((0..<count).map { column in row[column].map { Array(UnsafeRawBufferPointer(start: $0, count: Int(lengths[column]))) } })
+            rows.append(
+                (0..<count).map { column in
+                    row[column].map { Array(UnsafeRawBufferPointer(start: $0, count: Int(lengths[column]))) }
+                }
+            )
         }
         part.rows = rows
         return part

@@ -8,7 +8,10 @@ import Synchronization
 /// A mariadbd without a node, with the options of one that a node runs.
 final class PlainServer {
     private static let administrator = ServerAccount(
-        name: "plain", password: "plain", privileges: ["ALL PRIVILEGES ON *.*", "GRANT OPTION ON *.*"])
+        name: "plain",
+        password: "plain",
+        privileges: ["ALL PRIVILEGES ON *.*", "GRANT OPTION ON *.*"]
+    )
     /// The statements' account, named and privileged as the nodes have it.
     private let client: ServerAccount
     private let server: PrivateServer
@@ -45,7 +48,9 @@ final class PlainServer {
             default: "it does not answer"
             }
         }
-        guard trouble == nil, case .ready(let running)? = last else { throw Failure("the plain server did not start: \(trouble ?? "it is gone")") }
+        guard trouble == nil, case .ready(let running)? = last else {
+            throw Failure("the plain server did not start: \(trouble ?? "it is gone")")
+        }
         return try PlainClient(socket: running.socket, user: account.name, password: account.password)
     }
 

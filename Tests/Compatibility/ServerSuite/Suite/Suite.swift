@@ -22,7 +22,11 @@ final class Suite {
         self.findings = findings
         cluster = try SuiteCluster(in: work + "/cluster1", ddbnode: ddbnode)
         do throws(Failure) {
-            plain = try PlainServer(in: work + "/plain", settings: SuiteCluster.settings, client: try cluster.clientAccount())
+            plain = try PlainServer(
+                in: work + "/plain",
+                settings: SuiteCluster.settings,
+                client: try cluster.clientAccount()
+            )
         } catch {
             cluster.remove()
             throw error
@@ -44,7 +48,10 @@ final class Suite {
             tally.ended(file: path, slavesAreWell: trouble == nil)
             if let trouble { note("\(path): SLAVES: \(trouble)") }
             say(
-                "\(number + 1)/\(paths.count) \(path): \(trouble.map { "SLAVES: \($0.prefix(300))" } ?? "ok"), \(tally.differences - before) different"
+                """
+                \(number + 1)/\(paths.count) \(path): \(trouble.map { "SLAVES: \($0.prefix(300))" } ?? "ok"), \
+                \(tally.differences - before) different
+                """
             )
         }
         return tally
@@ -55,7 +62,9 @@ final class Suite {
         let isBroken = try runStatements(of: path, &tally)
         var trouble = try cluster.trouble()
         if isBroken, trouble == nil { trouble = "the master gave no answer" }
-        do throws(Failure) { try cleanUp.run(try plain.connectAsAdministrator(), try NodeSession(cluster.master.address)) } catch {
+        do throws(Failure) {
+            try cleanUp.run(try plain.connectAsAdministrator(), try NodeSession(cluster.master.address))
+        } catch {
             trouble = trouble ?? error.explanation
         }
         // What one file broke is no fault of the next.

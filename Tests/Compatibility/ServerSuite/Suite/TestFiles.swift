@@ -1,14 +1,14 @@
 import ClusterHarness
 import Glibc
 
-/// Which of MariaDB's test files are run: those about SQL. Left out are those about replication between servers that the tests start, about files, plugins,
-/// programs, and the server's own tables of figures.
+/// Which of MariaDB's test files are run: those about SQL. Left out are those about replication between servers that
+/// the tests start, about files, plugins, programs, and the server's own tables of figures.
 enum TestFiles {
     private static let folders =
         ["main"]
         + [
-            "compat/oracle", "csv", "engines/funcs", "funcs_1", "funcs_2", "gcol", "handler", "heap", "innodb", "innodb_fts", "innodb_gis",
-            "innodb_zip", "json",
+            "compat/oracle", "csv", "engines/funcs", "funcs_1", "funcs_2", "gcol", "handler", "heap", "innodb",
+            "innodb_fts", "innodb_gis", "innodb_zip", "json",
             "maria", "optimizer_unfixed_bugs", "parts", "period", "roles", "sql_sequence", "vcol", "versioning",
         ].flatMap { ["suite/\($0)/t", "suite/\($0)"] }
 
@@ -21,7 +21,9 @@ enum TestFiles {
             defer { closedir(handle) }
             var names: [String] = []
             while let entry = readdir(handle) {
-                let name = withUnsafePointer(to: &entry.pointee.d_name) { String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self)) }
+                let name = withUnsafePointer(to: &entry.pointee.d_name) {
+                    String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
+                }
                 if name.hasSuffix(".test") { names.append("\(folder)/\(name)") }
             }
             paths += names.sorted()

@@ -1,7 +1,8 @@
 /// Differences that are meant, or of no account: a list in a file, each with its reason.
 ///
-/// A line is `file | text | reason`: the file's path ends so (`*`: any), and the statement holds the text, whatever the case (`*`: any statement of the file;
-/// `=` before the text: it is the whole statement). Lines that begin with `#` are comments. A reason that begins with `not run: ` has the statement passed over on both sides.
+/// A line is `file | text | reason`: the file's path ends so (`*`: any), and the statement holds the text, whatever the
+/// case (`*`: any statement of the file; `=` before the text: it is the whole statement). Lines that begin with `#` are
+/// comments. A reason that begins with `not run: ` has the statement passed over on both sides.
 package struct KnownDifferences: Sendable {
     private struct Entry: Sendable {
         let file: String
@@ -26,7 +27,8 @@ package struct KnownDifferences: Sendable {
 
     package init(_ text: String) throws(Problem) {
         var entries: [Entry] = []
-        for (number, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() where !line.isEmpty && !line.hasPrefix("#") {
+        for (number, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
+        where !line.isEmpty && !line.hasPrefix("#") {
             let fields = line.split(separator: "|", maxSplits: 2).map { String($0.trimmingBlanks) }
             guard fields.count == 3, fields.allSatisfy({ !$0.isEmpty }) else { throw Problem(line: number + 1) }
             entries.append(Entry(file: fields[0], text: fields[1].lowercased(), reason: fields[2]))

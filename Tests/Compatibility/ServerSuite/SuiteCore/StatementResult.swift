@@ -43,7 +43,9 @@ package struct StatementResult: Equatable, Sendable {
         if let failure { return "\(failure.code) \(failure.message.prefix(160))" }
         let parts = parts.map { part in
             guard let rows = part.rows else { return "OK affected=\(part.affected) warnings=\(part.warnings)" }
-            let shown = rows.prefix(4).map { $0.map { $0.map { String(decoding: $0, as: UTF8.self) } ?? "NULL" }.joined(separator: "|") }
+            let shown = rows.prefix(4).map {
+                $0.map { $0.map { String(decoding: $0, as: UTF8.self) } ?? "NULL" }.joined(separator: "|")
+            }
             return "\(rows.count) rows: " + shown.joined(separator: " / ")
         }
         let text = parts.joined(separator: "; ").map { $0.isNewline ? " " : $0 }
@@ -57,13 +59,16 @@ package struct StatementResult: Equatable, Sendable {
         guard failure?.code == other.failure?.code, isSameLength else { return false }
         return zip(parts, other.parts).allSatisfy { own, other in
             guard let rows = own.rows, let others = other.rows else {
-                return own.rows == nil && other.rows == nil && own.affected == other.affected && own.warnings == other.warnings
+                return own.rows == nil && other.rows == nil && own.affected == other.affected
+                    && own.warnings == other.warnings
             }
             return own.columns == other.columns && (rows == others || Self.sorted(rows) == Self.sorted(others))
         }
     }
 
     private static func sorted(_ rows: [[[UInt8]?]]) -> [[UInt8]] {
-        rows.map { row in row.flatMap { value in value.map { [1] + $0 + [0] } ?? [0xFF] } }.sorted { $0.lexicographicallyPrecedes($1) }
+        rows.map { row in row.flatMap { value in value.map { [1] + $0 + [0] } ?? [0xFF] } }.sorted {
+            $0.lexicographicallyPrecedes($1)
+        }
     }
 }

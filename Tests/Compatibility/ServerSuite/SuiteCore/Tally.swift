@@ -23,7 +23,8 @@ package struct Tally: Sendable {
         statements += 1
         switch judgement {
         case .alike: alike += 1
-        case .refused(let code): refused[code] = ((refused[code]?.count ?? 0) + 1, refused[code]?.example ?? String(statement.prefix(80)))
+        case .refused(let code):
+            refused[code] = ((refused[code]?.count ?? 0) + 1, refused[code]?.example ?? String(statement.prefix(80)))
         case .known(let reason): known[reason, default: 0] += 1
         case .different: differences += 1
         }
@@ -38,9 +39,16 @@ package struct Tally: Sendable {
     package var isClean: Bool { differences == 0 && stopped.isEmpty && statements > 0 }
 
     package var lines: [String] {
-        var lines = ["\(files) files, \(statements) statements: \(alike) alike, \(differences) different without a reason"]
+        var lines = [
+            "\(files) files, \(statements) statements: \(alike) alike, \(differences) different without a reason"
+        ]
         for (code, entry) in refused.sorted(by: { $0.value.count > $1.value.count }) {
-            lines.append("refused \(code): \(entry.count), such as \(entry.example.map { $0.isNewline ? " " : String($0) }.joined())")
+            lines.append(
+                """
+                refused \(code): \(entry.count), such as \
+                \(entry.example.map { $0.isNewline ? " " : String($0) }.joined())
+                """
+            )
         }
         for (reason, count) in known.sorted(by: { $0.value > $1.value }) { lines.append("known: \(count), \(reason)") }
         for file in stopped { lines.append("SLAVES STOPPED OR DIFFER after \(file)") }

@@ -9,14 +9,17 @@ package struct TestStatement: Equatable, Sendable {
     /// SET NAMES, SET CHARACTER SET, SET character_set_…
     package var setsCharset: Bool {
         let words = String(decoding: sql.prefix(400), as: UTF8.self).lowercased()
-        return words.hasPrefix("set") && (words.contains("names") || words.contains("character") || words.contains("charset"))
+        return words.hasPrefix("set")
+            && (words.contains("names") || words.contains("character") || words.contains("charset"))
     }
 }
 
-/// The plain statements of a file written for `mariadb-test`: those that go to the server as they stand, over the first connection.
+/// The plain statements of a file written for `mariadb-test`: those that go to the server as they stand, over the first
+/// connection.
 ///
-/// Left out is what the test program does by itself (`let`, `source`, `connect`, …), what it would fill in (`eval`, `$name`), sends without waiting, runs
-/// over another connection, or runs under a condition. The language is described at https://mariadb.com/kb/en/mysql-test/.
+/// Left out is what the test program does by itself (`let`, `source`, `connect`, …), what it would fill in (`eval`,
+/// `$name`), sends without waiting, runs over another connection, or runs under a condition. The language is described
+/// at https://mariadb.com/kb/en/mysql-test/.
 package struct TestFile {
     private var delimiter: [UInt8] = [UInt8(ascii: ";")]
     /// Open braces of `if` and `while`.
@@ -26,7 +29,9 @@ package struct TestFile {
     private var lines: [ArraySlice<UInt8>]
     private var next = 0
 
-    private init(_ bytes: [UInt8]) { lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) }
+    private init(_ bytes: [UInt8]) {
+        lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+    }
 
     package static func statements(in bytes: [UInt8]) -> [TestStatement] {
         var file = TestFile(bytes)
@@ -55,23 +60,27 @@ package struct TestFile {
 
     /// Words that begin what the test program does by itself.
     private static let commands: Set<String> = [
-        "append_file", "cat_file", "change_user", "character_set", "chmod", "connect", "connection", "copy_file", "copy_files_wildcard", "dec",
-        "delimiter", "die", "diff_files", "dirty_close", "disable_abort_on_error", "disable_column_names", "disable_connect_log",
-        "disable_cursor_protocol", "disable_info", "disable_metadata", "disable_non_blocking_api", "disable_parsing", "disable_prepare_warnings",
-        "disable_ps2_protocol", "disable_ps_protocol", "disable_query_log", "disable_reconnect", "disable_result_log", "disable_rpl_parse",
-        "disable_service_connection", "disable_session_track_info", "disable_testcase", "disable_view_protocol", "disable_warnings", "disconnect",
-        "echo", "enable_abort_on_error", "enable_column_names", "enable_connect_log", "enable_cursor_protocol", "enable_info", "enable_metadata",
-        "enable_non_blocking_api", "enable_parsing", "enable_prepare_warnings", "enable_ps2_protocol", "enable_ps_protocol", "enable_query_log",
-        "enable_reconnect", "enable_result_log", "enable_rpl_parse", "enable_service_connection", "enable_session_track_info", "enable_testcase",
-        "enable_view_protocol", "enable_warnings", "end_timer", "error", "eval", "evalp", "exec", "exec_in_background", "exit", "file_exists",
-        "horizontal_results", "inc", "let", "list_files", "list_files_append_file", "list_files_write_file", "lowercase_result", "mkdir", "move_file",
-        "optimizer_trace", "output", "perl", "ping", "ps_bind", "ps_close", "ps_execute", "ps_prepare", "query", "query_attributes",
-        "query_get_value", "query_horizontal", "query_vertical", "real_sleep", "reap", "remove_file", "remove_files_wildcard", "replace_column",
-        "replace_numeric_round", "replace_regex", "replace_result", "require", "reset_connection", "result", "result_format", "rmdir",
-        "save_master_pos",
-        "send", "send_eval", "send_quit", "send_shutdown", "shutdown_server", "skip", "sleep", "sorted_result", "source", "start_timer",
-        "sync_slave_with_master", "sync_with_master", "system", "vertical_results", "wait_for_slave_to_stop", "write_file", "assert", "start_server",
-        "restart_server", "kill_server", "partially_sorted_result", "write_line",
+        "append_file", "cat_file", "change_user", "character_set", "chmod", "connect", "connection", "copy_file",
+        "copy_files_wildcard", "dec", "delimiter", "die", "diff_files", "dirty_close", "disable_abort_on_error",
+        "disable_column_names", "disable_connect_log", "disable_cursor_protocol", "disable_info", "disable_metadata",
+        "disable_non_blocking_api", "disable_parsing", "disable_prepare_warnings", "disable_ps2_protocol",
+        "disable_ps_protocol", "disable_query_log", "disable_reconnect", "disable_result_log", "disable_rpl_parse",
+        "disable_service_connection", "disable_session_track_info", "disable_testcase", "disable_view_protocol",
+        "disable_warnings", "disconnect", "echo", "enable_abort_on_error", "enable_column_names", "enable_connect_log",
+        "enable_cursor_protocol", "enable_info", "enable_metadata", "enable_non_blocking_api", "enable_parsing",
+        "enable_prepare_warnings", "enable_ps2_protocol", "enable_ps_protocol", "enable_query_log", "enable_reconnect",
+        "enable_result_log", "enable_rpl_parse", "enable_service_connection", "enable_session_track_info",
+        "enable_testcase", "enable_view_protocol", "enable_warnings", "end_timer", "error", "eval", "evalp", "exec",
+        "exec_in_background", "exit", "file_exists", "horizontal_results", "inc", "let", "list_files",
+        "list_files_append_file", "list_files_write_file", "lowercase_result", "mkdir", "move_file", "optimizer_trace",
+        "output", "perl", "ping", "ps_bind", "ps_close", "ps_execute", "ps_prepare", "query", "query_attributes",
+        "query_get_value", "query_horizontal", "query_vertical", "real_sleep", "reap", "remove_file",
+        "remove_files_wildcard", "replace_column", "replace_numeric_round", "replace_regex", "replace_result",
+        "require", "reset_connection", "result", "result_format", "rmdir", "save_master_pos",
+        "send", "send_eval", "send_quit", "send_shutdown", "shutdown_server", "skip", "sleep", "sorted_result",
+        "source", "start_timer", "sync_slave_with_master", "sync_with_master", "system", "vertical_results",
+        "wait_for_slave_to_stop", "write_file", "assert", "start_server", "restart_server", "kill_server",
+        "partially_sorted_result", "write_line",
     ]
 
     private static func firstWord(_ text: some Sequence<UInt8>) -> String {
@@ -81,7 +90,8 @@ package struct TestFile {
 
     private static func isLetter(_ byte: UInt8) -> Bool { (0x41...0x5A).contains(byte & ~0x20) }
 
-    /// Whether a text is the test program's own; `if` and `while` are recognized by their parenthesis: `IF` begins a statement's part, too.
+    /// Whether a text is the test program's own; `if` and `while` are recognized by their parenthesis: `IF` begins a
+    /// statement's part, too.
     private static func isCommand(_ text: ArraySlice<UInt8>) -> Bool { commands.contains(firstWord(text)) }
 
     private mutating func perform(_ command: [UInt8]) {
@@ -95,7 +105,10 @@ package struct TestFile {
         case "perl", "write_file", "append_file":
             // The text that follows ends at a line with that word.
             let given = rest.split(separator: UInt8(ascii: " ")).last.map(Array.init)
-            let end = word == "perl" ? given ?? Array("EOF".utf8) : rest.split(separator: UInt8(ascii: " ")).count > 1 ? given : Array("EOF".utf8)
+            let end =
+                word == "perl"
+                ? given ?? Array("EOF".utf8)
+                : rest.split(separator: UInt8(ascii: " ")).count > 1 ? given : Array("EOF".utf8)
             skip { Array($0.trimmed) == end }
         case "if", "while": depth += 1
         case "exit": next = lines.count
@@ -115,7 +128,9 @@ package struct TestFile {
         let first = next
         let head = lines[first].trimmed
         let word = Self.firstWord(head)
-        if word == "if" || word == "while", head.dropFirst(word.utf8.count).trimmed.first == UInt8(ascii: "(") { return readCondition() }
+        if word == "if" || word == "while", head.dropFirst(word.utf8.count).trimmed.first == UInt8(ascii: "(") {
+            return readCondition()
+        }
         var text: [UInt8] = []
         var quote: UInt8?
         while next < lines.count {
@@ -141,7 +156,11 @@ package struct TestFile {
         while index < line.endIndex {
             let byte = line[index]
             if let open = quote {
-                if byte == UInt8(ascii: "\\"), open != UInt8(ascii: "`") { index += 1 } else if byte == open { quote = nil }
+                if byte == UInt8(ascii: "\\"), open != UInt8(ascii: "`") {
+                    index += 1
+                } else if byte == open {
+                    quote = nil
+                }
             } else if line[index...].starts(with: delimiter) {
                 return index
             } else if [UInt8(ascii: "'"), UInt8(ascii: "\""), UInt8(ascii: "`")].contains(byte) {
@@ -171,7 +190,9 @@ package struct TestFile {
 
     /// Whether it holds `$name`, which the test program replaces.
     private static func isFilledIn(_ text: [UInt8]) -> Bool {
-        zip(text, text.dropFirst()).contains { $0 == UInt8(ascii: "$") && (isLetter($1) || $1 == UInt8(ascii: "_") || $1 == UInt8(ascii: "{")) }
+        zip(text, text.dropFirst()).contains {
+            $0 == UInt8(ascii: "$") && (isLetter($1) || $1 == UInt8(ascii: "_") || $1 == UInt8(ascii: "{"))
+        }
     }
 }
 

@@ -48,7 +48,8 @@ import TextProtocol
         let slaves: [NodeID]
     }
 
-    /// A master whose commits must be on two of three nodes, with a table `test.t`; it has begun to set the database up.
+    /// A master whose commits must be on two of three nodes, with a table `test.t`; it has begun to set the database
+    /// up.
     private func withMaster(_ body: (Master) async throws -> Void) async throws {
         try await withServer { server in
             try await server.sql("CREATE TABLE test.t (id INT PRIMARY KEY)")
@@ -64,7 +65,9 @@ import TextProtocol
             }
             let isServing = Held<Result<Void, ReplyError>?>(nil)
             try await onLoop { _ in
-                master.gate.databaseIsUp(binlog: position) { isServing.value = $0.map { .failure(ReplyError(.notReady, $0)) } ?? .success(()) }
+                master.gate.databaseIsUp(binlog: position) {
+                    isServing.value = $0.map { .failure(ReplyError(.notReady, $0)) } ?? .success(())
+                }
             }
             try await until("the database's set-up") { master.gate.isGatingCommits }
             // What the database holds already must be on enough nodes before anybody is served.
@@ -81,9 +84,13 @@ import TextProtocol
     }
 
     /// A client that writes; done when it is told that it did.
-    private func insert(_ server: TestServer, _ sql: String) -> Task<Void, any Error> { Task { _ = try await server.sql(sql) } }
+    private func insert(_ server: TestServer, _ sql: String) -> Task<Void, any Error> {
+        Task { _ = try await server.sql(sql) }
+    }
 
-    private func count(_ server: TestServer) async throws -> String? { try await server.sql("SELECT COUNT(*) FROM test.t").firstField }
+    private func count(_ server: TestServer) async throws -> String? {
+        try await server.sql("SELECT COUNT(*) FROM test.t").firstField
+    }
 
     @Test func `a commit is seen by nobody until enough nodes have it`() async throws {
         try await withMaster { master in
@@ -101,8 +108,8 @@ import TextProtocol
         }
     }
 
-    /// The limit moves without the acknowledgement, as if the database were slow to commit. The second write rotates the binlog, and
-    /// the checkpoint event of that rotation usually follows the third.
+    /// The limit moves without the acknowledgement, as if the database were slow to commit. The second write rotates
+    /// the binlog, and the checkpoint event of that rotation usually follows the third.
     @Test func `a released commit counts as applied only when the database shows it`() async throws {
         try await withMaster { master in
             let context = master.host.context
@@ -119,7 +126,9 @@ import TextProtocol
                 try await until("the write in the binlog") { before < master.gate.localDurablePosition }
                 let position = master.gate.localDurablePosition
                 context.appliedPosition.quorumLimit = position
-                let selects = { try await Int(master.server.sql("SHOW GLOBAL STATUS LIKE 'Com_select'")["Value"] ?? "") ?? 0 }
+                let selects = {
+                    try await Int(master.server.sql("SHOW GLOBAL STATUS LIKE 'Com_select'")["Value"] ?? "") ?? 0
+                }
                 let goal = try await selects() + 10
                 let deadline = ContinuousClock.now + .seconds(30)
                 while try await selects() < goal, .now < deadline { try await Task.sleep(for: .milliseconds(2)) }
@@ -131,7 +140,10 @@ import TextProtocol
                 try await written.value
             }
             let files = try await master.server.sql("SHOW BINARY LOGS").rows
-            #expect(files.contains { Int($0[1] ?? "") ?? 0 > 9000 } && Int(files.last?[1] ?? "") ?? 0 < 8192, "the binlog was rotated")
+            #expect(
+                files.contains { Int($0[1] ?? "") ?? 0 > 9000 } && Int(files.last?[1] ?? "") ?? 0 < 8192,
+                "the binlog was rotated"
+            )
             try await onLoop { _ in
                 poll.stop()
                 context.database.positionConnection.setTarget(nil)
@@ -151,7 +163,9 @@ import TextProtocol
         }
     }
 
-    @Test func `a gap that somebody made in the numbers is named, since nothing behind it will ever be let go`() async throws {
+    @Test func `a gap that somebody made in the numbers is named, since nothing behind it will ever be let go`()
+        async throws
+    {
         try await withMaster { master in
             let written = insert(master.server, "SET SESSION gtid_seq_no=100000; INSERT INTO test.t VALUES (1)")
             try await until("the gap") { master.fanout.gtidGapDescription != nil }

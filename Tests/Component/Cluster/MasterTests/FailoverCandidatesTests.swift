@@ -6,7 +6,12 @@ import Testing
 
 @Suite struct FailoverCandidatesTests {
     private func member(_ id: UInt32, _ kind: Member.Kind = .voter, port: UInt16? = nil) -> Member {
-        Member(id: NodeID(rawValue: id) ?? .unassigned, uuid: "u\(id)", address: NodeAddress(host: "h", port: port ?? UInt16(id)), kind: kind)
+        Member(
+            id: NodeID(rawValue: id) ?? .unassigned,
+            uuid: "u\(id)",
+            address: NodeAddress(host: "h", port: port ?? UInt16(id)),
+            kind: kind
+        )
     }
 
     private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, server: 1, sequence: sequence)) }
@@ -20,16 +25,25 @@ import Testing
     }
 
     private func candidates(_ slaves: [SlaveSummary], takeoverEnd: Position? = nil) -> FailoverCandidates {
-        FailoverCandidates(master: member(1).id, memberSet: memberSet(slaves.map(\.member)), slaves: slaves, takeoverEnd: takeoverEnd)
+        FailoverCandidates(
+            master: member(1).id,
+            memberSet: memberSet(slaves.map(\.member)),
+            slaves: slaves,
+            takeoverEnd: takeoverEnd
+        )
     }
 
     @Test func `the longest log wins, and then the most applied`() {
-        #expect(candidates([slave(member(2), received: 8, applied: 8), slave(member(3), applied: 1)]).best == member(3))
+        #expect(
+            candidates([slave(member(2), received: 8, applied: 8), slave(member(3), applied: 1)]).best == member(3)
+        )
         #expect(candidates([slave(member(2), applied: 8), slave(member(3), applied: 1)]).best == member(2))
     }
 
     @Test func `only a replicating voter with a matching log and automatic failover is a candidate`() {
-        let faults: [(inout SlaveSummary) -> Void] = [{ $0.state = .diskFull }, { $0.hasMatchingLog = false }, { $0.hasManualFailover = true }]
+        let faults: [(inout SlaveSummary) -> Void] = [
+            { $0.state = .diskFull }, { $0.hasMatchingLog = false }, { $0.hasManualFailover = true },
+        ]
         for fault in faults {
             var unfit = slave(member(2))
             fault(&unfit)
@@ -58,11 +72,16 @@ import Testing
         #expect(error?.messageText.hasSuffix("node 2 is apply-failed: a row is missing") == true)
     }
 
-    @Test(arguments: [Member.Kind.learner, .voter]) func `a lost voter is replaced only by a voter at its address`(kind: Member.Kind) {
+    @Test(arguments: [Member.Kind.learner, .voter]) func `a lost voter is replaced only by a voter at its address`(
+        kind: Member.Kind
+    ) {
         let successor = member(4, kind, port: 2)
         let stale = StaleMembers(memberSet: memberSet([member(2), member(3), successor]), slaves: [slave(successor)])
         #expect(stale.replacement(for: member(2)) == (kind == .voter ? successor : nil))
         #expect(stale.replacement(for: member(3)) == nil)
-        #expect(stale.hint(for: member(2).id).contains("node 4 runs at its address") && stale.hint(for: member(3).id).isEmpty)
+        #expect(
+            stale.hint(for: member(2).id).contains("node 4 runs at its address")
+                && stale.hint(for: member(3).id).isEmpty
+        )
     }
 }

@@ -66,7 +66,10 @@ import Testing
 
     private func connect(_ context: NodeContext, _ fanout: BinlogFanout, number: UInt32) throws -> (Link, Slave) {
         var ends: [Int32] = [0, 0]
-        try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0)
+        try #require(
+            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends)
+                == 0
+        )
         let (link, slave) = (Link(context, fanout, ends[0], number: number), Slave(context.loop, ends[1]))
         slave.link = link
         return (link, slave)
@@ -78,7 +81,9 @@ import Testing
             let made = try await TestContext.make([1, 2, 3], on: server) { $0.replication.sendBufferBytes = 64 << 10 }
             let fanout = try await onLoop { _ in BinlogFanout(made.context) }
             let (fast, slow) = try await onLoop { _ in
-                let (fast, slow) = (try connect(made.context, fanout, number: 2), try connect(made.context, fanout, number: 3))
+                let (fast, slow) = (
+                    try connect(made.context, fanout, number: 2), try connect(made.context, fanout, number: 3)
+                )
                 try fast.0.begin()
                 try slow.0.begin()
                 try fast.1.begin()

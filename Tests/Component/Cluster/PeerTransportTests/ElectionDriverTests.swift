@@ -36,7 +36,9 @@ import Testing
     private func node(_ number: UInt32) throws -> NodeID { try #require(NodeID(rawValue: number)) }
 
     private func withDriver(
-        _ members: [UInt32], _ change: (inout NodeSettings) -> Void = { _ in }, _ body: (ElectionDriver, Host, TestContext) async throws -> Void
+        _ members: [UInt32],
+        _ change: (inout NodeSettings) -> Void = { _ in },
+        _ body: (ElectionDriver, Host, TestContext) async throws -> Void
     ) async throws {
         let made = try await TestContext.make(members, change)
         let (host, driver) = try await onLoop { _ in
@@ -49,16 +51,27 @@ import Testing
     }
 
     /// What node `number` is told that asks for a vote.
-    private func vote(_ driver: ElectionDriver, _ host: Host, for number: UInt32, in epoch: UInt64) async throws -> VoteReply? {
+    private func vote(_ driver: ElectionDriver, _ host: Host, for number: UInt32, in epoch: UInt64) async throws
+        -> VoteReply?
+    {
         let id = try node(number)
-        let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.memberSet.stamp)
+        let request = VoteRequest(
+            kind: .vote,
+            epoch: Epoch(rawValue: epoch),
+            logEnd: .start,
+            stamp: host.memberSet.stamp
+        )
         return try await onLoop { _ in
-            driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }
-                .first
+            driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap {
+                if case .vote(let reply) = $0 { reply } else { nil }
+            }
+            .first
         }
     }
 
-    private func storedState(_ made: TestContext) throws -> HardState? { try NodeDirectory.readStoredState(in: made.path)?.0.hardState }
+    private func storedState(_ made: TestContext) throws -> HardState? {
+        try NodeDirectory.readStoredState(in: made.path)?.0.hardState
+    }
 
     @Test func `a vote is on disk when it is given, and no other node gets one in that epoch`() async throws {
         try await withDriver([1, 2, 3]) { driver, host, made in
@@ -90,10 +103,14 @@ import Testing
             let away = made.path + ".away"
             let master = try node(2)
             #expect(rename(made.path, away) == 0)
-            let refused = try await onLoop { _ in driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2") }
+            let refused = try await onLoop { _ in
+                driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2")
+            }
             #expect(refused == [.epoch(Epoch(rawValue: 5))] && host.kept == [])
             #expect(rename(away, made.path) == 0)
-            let kept = try await onLoop { _ in driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2") }
+            let kept = try await onLoop { _ in
+                driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2")
+            }
             #expect(kept == [.epoch(Epoch(rawValue: 5)), .inSyncRecord(record)] && host.kept == [record])
         }
     }
@@ -105,7 +122,11 @@ import Testing
             let told = try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "another") }
             #expect(told == [.memberList(made.context.membership.text)])
             #expect(driver.leader == nil && host.followed == [])
-            #expect(try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "u2") } == [.epoch(Epoch(rawValue: 9))])
+            #expect(
+                try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "u2") } == [
+                    .epoch(Epoch(rawValue: 9))
+                ]
+            )
             #expect(driver.leader == master && host.followed.last == .some(master))
         }
     }

@@ -7,7 +7,9 @@ import Testing
     private let master = NodeAddress(host: "a", port: 1)
     private let listed = NodeAddress(host: "c", port: 1)
 
-    private func member() throws -> Member { Member(id: try #require(NodeID(rawValue: 3)), uuid: "u3", address: listed, kind: .voter) }
+    private func member() throws -> Member {
+        Member(id: try #require(NodeID(rawValue: 3)), uuid: "u3", address: listed, kind: .voter)
+    }
 
     @Test func `who does not answer is looked for elsewhere, and nobody is told of the guess`() throws {
         let member = try member()

@@ -35,7 +35,10 @@ struct LocalBinlogServerTests {
                 journal.onGrew = { window.update() }
                 // No test alters a table on the replica alone.
                 relay.onShapeCheck = { check in
-                    window.shapeApproval = ShapeApproval(gtid: check.gtid, stamps: check.shapes.reduce(into: [:]) { $0.updateValue(nil, forKey: $1) })
+                    window.shapeApproval = ShapeApproval(
+                        gtid: check.gtid,
+                        stamps: check.shapes.reduce(into: [:]) { $0.updateValue(nil, forKey: $1) }
+                    )
                     loop.after(milliseconds: 0) { window.onOpened() }
                 }
                 return relay
@@ -47,9 +50,11 @@ struct LocalBinlogServerTests {
             try await replica.sql(
                 """
                 STOP SLAVE; CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=\(port), MASTER_USER='\(login.user)',
-                MASTER_PASSWORD='\(password ?? login.password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0 \(more);
+                MASTER_PASSWORD='\(password ?? login.password)', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, \
+                MASTER_SSL=0 \(more);
                 START SLAVE
-                """)
+                """
+            )
         }
 
         /// Waits until the replica has all that the master has, and says what is wrong if it does not come.
@@ -58,11 +63,17 @@ struct LocalBinlogServerTests {
             let reached = try await replica.sql("SELECT MASTER_GTID_WAIT('\(goal)', \(seconds)) AS reached")["reached"]
             guard reached == "0" else {
                 let status = try await replica.sql("SHOW SLAVE STATUS")
-                throw Behind(words: [status["Last_SQL_Error"], status["Last_IO_Error"], "\(goal)"].compactMap { $0 }.joined(separator: " / "))
+                throw Behind(
+                    words: [status["Last_SQL_Error"], status["Last_IO_Error"], "\(goal)"].compactMap { $0 }.joined(
+                        separator: " / "
+                    )
+                )
             }
         }
 
-        func checksums(_ server: TestServer) async throws -> [[String?]] { try await server.sql("CHECKSUM TABLE test.t, test.u EXTENDED").rows }
+        func checksums(_ server: TestServer) async throws -> [[String?]] {
+            try await server.sql("CHECKSUM TABLE test.t, test.u EXTENDED").rows
+        }
 
         func expectEqual(at location: SourceLocation = #_sourceLocation) async throws {
             let (here, there) = (try await checksums(master), try await checksums(replica))
@@ -82,7 +93,9 @@ struct LocalBinlogServerTests {
                 let journal = try opened.get()
                 let target = master.target()
                 let feed = try await onLoop { JournalFeed($0, journal, target) }
-                try await master.sql("CREATE TABLE test.t (id INT AUTO_INCREMENT PRIMARY KEY, a LONGBLOB); CREATE TABLE test.u (a INT)")
+                try await master.sql(
+                    "CREATE TABLE test.t (id INT AUTO_INCREMENT PRIMARY KEY, a LONGBLOB); CREATE TABLE test.u (a INT)"
+                )
                 try await body(Chain(master: master, replica: replica, journal: journal, feed: feed))
                 try await onLoop { _ in feed.close() }
                 #expect(await feed.refusals.isEmpty)
@@ -103,18 +116,29 @@ struct LocalBinlogServerTests {
             let second = try #require(WriterID(epoch: Epoch(rawValue: 2), node: node))
             let gtid = GTID(domain: 0, server: second.serverID, sequence: last.sequence + 1)
             #expect("\(gtid)" == "0-259-\(last.sequence + 1)")
-            let marker = try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32))
+            let marker = try #require(
+                EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)
+            )
             let journal = chain.journal
             try await onLoop { _ in journal.add(.append(marker, through: gtid, wholeBytes: marker.count)) }
             let reached = try await chain.replica.sql("SELECT MASTER_GTID_WAIT('\(gtid)', 30) AS reached")["reached"]
             let error = try await chain.replica.sql("SHOW SLAVE STATUS")["Last_SQL_Error"] ?? ""
             #expect(reached == "0", "\(error)")
-            #expect(try await chain.replica.sql("SELECT CONCAT(epoch, ' ', node) FROM ddbnode.epochs").firstField == "2 3")
+            #expect(
+                try await chain.replica.sql("SELECT CONCAT(epoch, ' ', node) FROM ddbnode.epochs").firstField == "2 3"
+            )
             #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField == "\(gtid)")
             // It becomes master: what it writes follows on the marker.
             try await chain.replica.sql(
-                "STOP SLAVE; RESET SLAVE ALL; SET GLOBAL server_id=\(second.serverID); SET GLOBAL read_only=0; INSERT INTO test.u VALUES (99)")
-            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField == "0-259-\(last.sequence + 2)")
+                """
+                STOP SLAVE; RESET SLAVE ALL; SET GLOBAL server_id=\(second.serverID); SET GLOBAL read_only=0; INSERT \
+                INTO test.u VALUES (99)
+                """
+            )
+            #expect(
+                try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField
+                    == "0-259-\(last.sequence + 2)"
+            )
             try await onLoop { _ in relay.close() }
         }
     }
@@ -123,9 +147,12 @@ struct LocalBinlogServerTests {
         for number in 0..<count {
             try await chain.master.sql(
                 """
-                INSERT INTO test.t (a) VALUES (REPEAT('x', \(Int.random(in: 0...20_000)))), (NOW(6)); INSERT INTO test.u VALUES (\(number));
-                BEGIN; UPDATE test.t SET a = CONCAT(a, 'y') ORDER BY id DESC LIMIT 3; DELETE FROM test.t WHERE id = \(number); COMMIT
-                """)
+                INSERT INTO test.t (a) VALUES (REPEAT('x', \(Int.random(in: 0...20_000)))), (NOW(6)); INSERT INTO \
+                test.u VALUES (\(number));
+                BEGIN; UPDATE test.t SET a = CONCAT(a, 'y') ORDER BY id DESC LIMIT 3; DELETE FROM test.t WHERE id = \
+                \(number); COMMIT
+                """
+            )
         }
     }
 
@@ -147,7 +174,10 @@ struct LocalBinlogServerTests {
             #expect(await chain.journal.index.segments.count > 3)
             #expect(try await chain.replica.position() == (try await chain.master.position()))
             // Nothing was applied twice or by other means.
-            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_slave_pos").firstField == "\(try await chain.master.position())")
+            #expect(
+                try await chain.replica.sql("SELECT @@GLOBAL.gtid_slave_pos").firstField
+                    == "\(try await chain.master.position())"
+            )
             try await onLoop { _ in relay.close() }
         }
     }
@@ -165,8 +195,14 @@ struct LocalBinlogServerTests {
             let goal = try await chain.master.position()
             try await until("the journal has all of it") { journal.writtenPosition == goal }
             #expect(await hold.advancePause(to: last + 2, milliseconds: 60_000))
-            #expect(try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 2)', 30) AS reached")["reached"] == "0")
-            #expect(try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 3)', 0.3) AS reached")["reached"] == "-1")
+            #expect(
+                try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 2)', 30) AS reached")["reached"]
+                    == "0"
+            )
+            #expect(
+                try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 3)', 0.3) AS reached")["reached"]
+                    == "-1"
+            )
             #expect(await hold.advancePause(to: last + 1, milliseconds: 60_000) == false)
             // So short a time that it is over at once.
             #expect(await hold.advancePause(to: last + 2, milliseconds: 1))
@@ -178,7 +214,8 @@ struct LocalBinlogServerTests {
         }
     }
 
-    @Test func `statements of all kinds pass: DDL, routines, XA, temporary tables, an empty transaction`() async throws {
+    @Test func `statements of all kinds pass: DDL, routines, XA, temporary tables, an empty transaction`() async throws
+    {
         try await withChain { chain in
             let relay = try await chain.relay()
             try await chain.replicate(from: relay)
@@ -186,12 +223,17 @@ struct LocalBinlogServerTests {
                 """
                 ALTER TABLE test.t ADD b VARCHAR(40) DEFAULT 'ä'; CREATE INDEX b ON test.t (b);
                 CREATE PROCEDURE test.p() INSERT INTO test.t (a, b) VALUES (RAND(), UUID()); CALL test.p();
-                CREATE TRIGGER test.tr AFTER INSERT ON test.t FOR EACH ROW INSERT INTO test.u VALUES (NEW.id); CALL test.p();
-                CREATE TEMPORARY TABLE test.tmp SELECT * FROM test.t; INSERT INTO test.t (a) SELECT a FROM test.tmp; DROP TEMPORARY TABLE test.tmp;
+                CREATE TRIGGER test.tr AFTER INSERT ON test.t FOR EACH ROW INSERT INTO test.u VALUES (NEW.id); CALL \
+                test.p();
+                CREATE TEMPORARY TABLE test.tmp SELECT * FROM test.t; INSERT INTO test.t (a) SELECT a FROM test.tmp; \
+                DROP TEMPORARY TABLE test.tmp;
                 BEGIN; ROLLBACK; CREATE TABLE test.s AS SELECT * FROM test.t; TRUNCATE TABLE test.s; DROP TABLE test.s;
                 XA START 'x'; INSERT INTO test.t (a) VALUES ('xa'); XA END 'x'; XA PREPARE 'x'; XA COMMIT 'x';
-                ALTER TABLE test.u ENGINE=MyISAM; INSERT INTO test.u VALUES (1), (2); DELETE FROM test.u LIMIT 1; CREATE SEQUENCE test.q; INSERT INTO test.u VALUES (NEXT VALUE FOR test.q); CREATE USER somebody IDENTIFIED BY 'x'; DROP USER somebody
-                """)
+                ALTER TABLE test.u ENGINE=MyISAM; INSERT INTO test.u VALUES (1), (2); DELETE FROM test.u LIMIT 1; \
+                CREATE SEQUENCE test.q; INSERT INTO test.u VALUES (NEXT VALUE FOR test.q); CREATE USER somebody \
+                IDENTIFIED BY 'x'; DROP USER somebody
+                """
+            )
             try await chain.catchUp()
             try await chain.expectEqual()
             try await onLoop { _ in relay.close() }
@@ -232,7 +274,9 @@ struct LocalBinlogServerTests {
         try await withChain { chain in
             let relay = try await chain.relay()
             try await chain.replicate(from: relay)
-            try await chain.master.sql("INSERT INTO test.t (a) VALUES (REPEAT('0123456789', 2 << 20)), ('small'), (REPEAT('x', 17 << 20))")
+            try await chain.master.sql(
+                "INSERT INTO test.t (a) VALUES (REPEAT('0123456789', 2 << 20)), ('small'), (REPEAT('x', 17 << 20))"
+            )
             try await chain.catchUp()
             try await chain.expectEqual()
             try await onLoop { _ in relay.close() }
@@ -248,7 +292,9 @@ struct LocalBinlogServerTests {
             try await chain.catchUp()
             let received = try await heartbeats(chain)
             let deadline = ContinuousClock.now + .seconds(20)
-            while try await heartbeats(chain) < received + 8, ContinuousClock.now < deadline { _ = try await chain.replica.sql("DO SLEEP(0.2)") }
+            while try await heartbeats(chain) < received + 8, ContinuousClock.now < deadline {
+                _ = try await chain.replica.sql("DO SLEEP(0.2)")
+            }
             let status = try await chain.replica.sql("SHOW SLAVE STATUS")
             #expect(try await heartbeats(chain) >= received + 8)
             #expect(status["Slave_IO_Running"] == "Yes" && status["Slave_SQL_Running"] == "Yes")

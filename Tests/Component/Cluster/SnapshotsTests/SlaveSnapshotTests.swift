@@ -21,7 +21,10 @@ import TextProtocol
         func series(of node: NodeStatus) -> ServerSeries? { nil }
         func suspendLink() { calls.append("suspend") }
         func resumeLink() { calls.append("resume") }
-        func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
+        func replaceDatabase(
+            _ work: @escaping @Sendable () throws -> Void,
+            done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
+        ) {
             calls.append("replace")
         }
         func reconnectDatabase(_ why: String) {}
@@ -34,7 +37,15 @@ import TextProtocol
     private func status(_ number: UInt32, _ role: NodeKind, _ position: Position) throws -> NodeStatus {
         let id = try #require(NodeID(rawValue: number))
         return NodeStatus(
-            id: id, role: role, address: "127.0.0.1:1", state: .streaming, received: position, applied: position, lagMs: 0, lastSeenMs: 0)
+            id: id,
+            role: role,
+            address: "127.0.0.1:1",
+            state: .streaming,
+            received: position,
+            applied: position,
+            lagMs: 0,
+            lastSeenMs: 0
+        )
     }
 
     private func withSnapshot(_ body: (SlaveSnapshot, Slave) async throws -> Void) async throws {
@@ -55,12 +66,15 @@ import TextProtocol
             try await onLoop { _ in snapshot.beginIfNeeded(facts(gone: "purged")) }
             #expect(snapshot.isInProgress && !snapshot.hasConsistentLog && slave.calls == ["suspend"])
             // The other slave was asked first, then the master.
-            try await until("the pause") { snapshot.progressDescription?.contains("trying again soon: the master, node 2") == true }
+            try await until("the pause") {
+                snapshot.progressDescription?.contains("trying again soon: the master, node 2") == true
+            }
             #expect(snapshot.notReady?.messageText.contains("takes a snapshot") == true && slave.calls == ["suspend"])
         }
     }
 
-    @Test func `a database that is replaced lets the log go on, and is left alone once it applies again`() async throws {
+    @Test func `a database that is replaced lets the log go on, and is left alone once it applies again`() async throws
+    {
         try await withSnapshot { snapshot, slave in
             let rebuild = SlaveSnapshot.Rebuild(floor: at(80), after: at(79))
             #expect(try await onLoop { _ in snapshot.begin(rebuild, why: "it can't apply") })
@@ -74,9 +88,16 @@ import TextProtocol
     @Test func `an automatic rebuild waits for its turn, unless an operator insists`() async throws {
         try await withSnapshot { snapshot, slave in
             slave.hasRebuildTurn = false
-            #expect(try await onLoop { _ in snapshot.begin(SlaveSnapshot.Rebuild(floor: at(80), after: at(79)), why: "it can't apply") })
+            #expect(
+                try await onLoop { _ in
+                    snapshot.begin(SlaveSnapshot.Rebuild(floor: at(80), after: at(79)), why: "it can't apply")
+                }
+            )
             try await onLoop { _ in snapshot.tick() }
-            #expect(snapshot.rebuildRequest == .waiting && snapshot.progressDescription?.contains("waiting for its turn") == true)
+            #expect(
+                snapshot.rebuildRequest == .waiting
+                    && snapshot.progressDescription?.contains("waiting for its turn") == true
+            )
             try await onLoop { _ in
                 snapshot.skipQueue()
                 snapshot.tick()

@@ -10,7 +10,9 @@ import Testing
 
     private func pending(_ sequences: ClosedRange<Int>) -> PendingCommits {
         var commits = PendingCommits()
-        for sequence in sequences { commits.add(at(sequence), after: at(sequence - 1), endingAt: place(sequence * 100)) }
+        for sequence in sequences {
+            commits.add(at(sequence), after: at(sequence - 1), endingAt: place(sequence * 100))
+        }
         return commits
     }
 

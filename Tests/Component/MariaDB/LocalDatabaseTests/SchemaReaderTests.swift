@@ -13,7 +13,9 @@ import Testing
 
     private func contents(_ reader: SchemaReader) async throws -> [String] {
         let _: Bool = try await answer { _, done in reader.afterReading { done(true) } }
-        return Self.traits.flatMap { trait in reader.shared.objects(with: trait).map { "\($0.name.quoted) \(trait.rawValue)" } }.sorted()
+        return Self.traits.flatMap { trait in
+            reader.shared.objects(with: trait).map { "\($0.name.quoted) \(trait.rawValue)" }
+        }.sorted()
     }
 
     private func statement(_ dice: inout UInt64) -> String {
@@ -25,19 +27,30 @@ import Testing
         let body = pick("DO 0", "SET @a = 1", "DO LASTVAL(a.s)", "DO ROW_COUNT()", "DO GET_LOCK('l', 0)")
         let options = pick("", "ENGINE=MEMORY", "ENGINE=MyISAM", "ENGINE=InnoDB", "WITH SYSTEM VERSIONING")
         return pick(
-            "CREATE OR REPLACE TABLE \(name()) (i INT DEFAULT \(pick("0", "NEXTVAL(a.s)"))) \(options)", "CREATE TABLE \(name()) LIKE \(name())",
-            "CREATE TABLE \(name()) \(options) SELECT 1 AS i", "ALTER TABLE \(name()) \(options)",
+            "CREATE OR REPLACE TABLE \(name()) (i INT DEFAULT \(pick("0", "NEXTVAL(a.s)"))) \(options)",
+            "CREATE TABLE \(name()) LIKE \(name())",
+            "CREATE TABLE \(name()) \(options) SELECT 1 AS i",
+            "ALTER TABLE \(name()) \(options)",
             "ALTER TABLE \(name()) RENAME \(pick("", "TO", "=", "AS")) \(name())",
-            "RENAME TABLE \(name()) TO \(name()), \(name()) TO \(name())", "DROP TABLE IF EXISTS \(name()), \(name())", "DROP VIEW \(name())",
-            "CREATE OR REPLACE SEQUENCE \(name())", "CREATE OR REPLACE VIEW \(name()) AS SELECT \(pick("1", "LAST_INSERT_ID()")) AS i",
-            "CREATE OR REPLACE TRIGGER \(name()) BEFORE \(pick("INSERT", "DELETE")) ON \(name()) FOR EACH ROW \(body)", "DROP TRIGGER \(name())",
+            "RENAME TABLE \(name()) TO \(name()), \(name()) TO \(name())",
+            "DROP TABLE IF EXISTS \(name()), \(name())",
+            "DROP VIEW \(name())",
+            "CREATE OR REPLACE SEQUENCE \(name())",
+            "CREATE OR REPLACE VIEW \(name()) AS SELECT \(pick("1", "LAST_INSERT_ID()")) AS i",
+            "CREATE OR REPLACE TRIGGER \(name()) BEFORE \(pick("INSERT", "DELETE")) ON \(name()) FOR EACH ROW \(body)",
+            "DROP TRIGGER \(name())",
             "/*!50003 CREATE*/ /*!50003 TRIGGER \(name()) AFTER INSERT ON \(name()) FOR EACH ROW \(body) */",
-            "CREATE OR REPLACE PROCEDURE \(name())() \(body)", "CREATE OR REPLACE FUNCTION \(name())() RETURNS INT BEGIN \(body); RETURN 1; END",
-            "DROP \(pick("PROCEDURE", "FUNCTION")) \(name())", "SET STATEMENT lock_wait_timeout=5 FOR DROP SEQUENCE \(name())",
-            pick("CREATE OR REPLACE DATABASE `b-é`", "DO 0", "DO 0"))
+            "CREATE OR REPLACE PROCEDURE \(name())() \(body)",
+            "CREATE OR REPLACE FUNCTION \(name())() RETURNS INT BEGIN \(body); RETURN 1; END",
+            "DROP \(pick("PROCEDURE", "FUNCTION")) \(name())",
+            "SET STATEMENT lock_wait_timeout=5 FOR DROP SEQUENCE \(name())",
+            pick("CREATE OR REPLACE DATABASE `b-é`", "DO 0", "DO 0")
+        )
     }
 
-    @Test(arguments: ["0", "1"]) func `reading what the log names gives what reading everything gives`(lowerCaseNames: String) async throws {
+    @Test(arguments: ["0", "1"]) func `reading what the log names gives what reading everything gives`(
+        lowerCaseNames: String
+    ) async throws {
         try await withServer(extra: [.init(name: "lower-case-table-names", value: lowerCaseNames)]) { server in
             try await server.sql("CREATE DATABASE a; CREATE DATABASE `b-é`; CREATE SEQUENCE a.s")
             let reader = try await server.readSchema()
@@ -48,7 +61,9 @@ import Testing
                 for sql in statements { _ = try? await server.sql(sql) }
                 for event in try await server.sql("SHOW BINLOG EVENTS").rows where event[2] == "Query" {
                     let sql = Array((event[5] ?? "").trimmingPrefix("use `a`; ").utf8)
-                    reader.invalidate(SchemaScope.changed(by: LoggedStatement(sql, database: "a", mode: .standard), isUTF8: true))
+                    reader.invalidate(
+                        SchemaScope.changed(by: LoggedStatement(sql, database: "a", mode: .standard), isUTF8: true)
+                    )
                 }
                 let fresh = try await server.readSchema()
                 let expected = try await contents(fresh)
@@ -63,7 +78,9 @@ import Testing
 
     @Test func `a database that differs from the server's only in case is a user's`() async throws {
         try await withServer { server in
-            for name in ["MySQL", "Sys"] { try await server.sql("CREATE DATABASE \(name); CREATE TABLE \(name).m (i INT) ENGINE=MEMORY") }
+            for name in ["MySQL", "Sys"] {
+                try await server.sql("CREATE DATABASE \(name); CREATE TABLE \(name).m (i INT) ENGINE=MEMORY")
+            }
             let reader = try await server.readSchema()
             #expect(reader.shared.objects(with: .memory).map(\.name.database).sorted() == ["MySQL", "Sys"])
             reader.setTarget(nil, isNewRun: false)
@@ -72,7 +89,9 @@ import Testing
 
     @Test func `the server's own views read no session state, and a locked table delays no other`() async throws {
         try await withServer { server in
-            try await server.sql("CREATE VIEW test.plain AS SELECT 1 AS id; CREATE FUNCTION test.f() RETURNS INT RETURN LAST_INSERT_ID()")
+            try await server.sql(
+                "CREATE VIEW test.plain AS SELECT 1 AS id; CREATE FUNCTION test.f() RETURNS INT RETURN LAST_INSERT_ID()"
+            )
             let reader = try await server.readSchema()
             #expect(!reader.shared.mayHaveSessionView)
             let slow = Task { try await server.sql("CREATE TABLE test.slow ENGINE=MEMORY SELECT SLEEP(60) AS i") }

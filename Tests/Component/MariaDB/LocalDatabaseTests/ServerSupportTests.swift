@@ -3,7 +3,9 @@ import Testing
 @testable import LocalDatabase
 
 @Suite struct ServerSupportTests {
-    private func server(_ version: String, _ more: [[String?]] = []) -> ServerSupport { ServerSupport(rows: [["version", version]] + more) }
+    private func server(_ version: String, _ more: [[String?]] = []) -> ServerSupport {
+        ServerSupport(rows: [["version", version]] + more)
+    }
 
     @Test func `a tested series passes, and a later one gets a warning`() {
         for version in ["10.11.19-MariaDB-log", "11.8.9-MariaDB"] {
@@ -16,8 +18,15 @@ import Testing
     @Test func `what is known not to work is refused`() {
         #expect(server("8.4.2").unsupportedReason?.contains("not MariaDB") == true)
         #expect(server("10.6.2-MariaDB").unsupportedReason?.contains("too old") == true)
-        #expect(server("12.3.1-MariaDB", [["binlog_storage_engine", "InnoDB"]]).unsupportedReason?.contains("binlog_storage_engine") == true)
-        #expect(server("13.0.1-MariaDB", [["innodb_log_archive", "ON"]]).unsupportedReason?.contains("innodb_log_archive") == true)
+        #expect(
+            server("12.3.1-MariaDB", [["binlog_storage_engine", "InnoDB"]]).unsupportedReason?.contains(
+                "binlog_storage_engine"
+            ) == true
+        )
+        #expect(
+            server("13.0.1-MariaDB", [["innodb_log_archive", "ON"]]).unsupportedReason?.contains("innodb_log_archive")
+                == true
+        )
     }
 
     @Test func `read_only may be a number or a name`() {

@@ -63,7 +63,9 @@ import Testing
             }
             for _ in 0..<20 { try await server.sql("INSERT INTO test.t (a) VALUES ('y')") }
             let last = try await server.position().sequence
-            try await until("the last transaction") { reader.seen.last?.sequence == last && later.seen.last?.sequence == last }
+            try await until("the last transaction") {
+                reader.seen.last?.sequence == last && later.seen.last?.sequence == last
+            }
             #expect(await sequences(reader) == Array(1...last))
             #expect(await sequences(later) == Array(16...last))
             #expect(reader.faults.isEmpty)
@@ -79,8 +81,10 @@ import Testing
 
     /// The database's list of connections, but for the one that asks.
     private func connections(_ server: TestServer) async throws -> Int {
-        try await server.sql("SELECT COUNT(*) FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user = 'test'")
-            .firstField.flatMap { Int($0) } ?? -1
+        try await server.sql(
+            "SELECT COUNT(*) FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user = 'test'"
+        )
+        .firstField.flatMap { Int($0) } ?? -1
     }
 
     @Test func `a binlog reader that is dropped at any moment of its opening leaves no connection`() async throws {
@@ -98,7 +102,9 @@ import Testing
             }
             try await until("no descriptor is left") { ProcessFacts.openDescriptors == before }
             let deadline = ContinuousClock.now + .seconds(20)
-            while try await connections(server) > 0 { try #require(ContinuousClock.now < deadline, "connections are left in the database") }
+            while try await connections(server) > 0 {
+                try #require(ContinuousClock.now < deadline, "connections are left in the database")
+            }
         }
     }
 
@@ -152,7 +158,9 @@ import Testing
             let target = server.target()
             for sequence: UInt64 in [2, 100] {
                 let reader = Reader()
-                try await onLoop { reader.begin($0, target, after: Position(GTID(domain: 0, server: 1, sequence: sequence))) }
+                try await onLoop {
+                    reader.begin($0, target, after: Position(GTID(domain: 0, server: 1, sequence: sequence)))
+                }
                 let end = try await until("the end") { reader.ends.first }
                 guard case .positionGone(let words) = end else { return #expect(Bool(false), "\(end)") }
                 #expect(words.contains("0-1-\(sequence)") || sequence == 2)
@@ -208,7 +216,8 @@ import Testing
             try await onLoop { reader.begin($0, target, after: .start) }
             let end = try await until("the end") { reader.ends.first }
             switch end {
-            case .lost(let words), .refused(let words), .positionGone(let words): #expect(words.contains("denied"), "\(words)")
+            case .lost(let words), .refused(let words), .positionGone(let words):
+                #expect(words.contains("denied"), "\(words)")
             }
         }
     }

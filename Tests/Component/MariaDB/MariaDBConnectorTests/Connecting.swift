@@ -66,7 +66,9 @@ struct Outcome: Sendable {
 
 extension MariaDBConnection {
     /// Runs one request to its end.
-    @LoopActor func run(_ sql: String, _ sink: Gatherer = Gatherer()) async throws -> Outcome { try await run(Array(sql.utf8), sink) }
+    @LoopActor func run(_ sql: String, _ sink: Gatherer = Gatherer()) async throws -> Outcome {
+        try await run(Array(sql.utf8), sink)
+    }
 
     @LoopActor func run(_ sql: [UInt8], _ sink: Gatherer = Gatherer()) async throws -> Outcome {
         try await answer("the result", within: 60) { _, done in

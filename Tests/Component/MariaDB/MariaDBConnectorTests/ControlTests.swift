@@ -33,7 +33,9 @@ import Testing
         }
         guard case .failure(let error) = failed else { return #expect(Bool(false), "it did not fail") }
         #expect(error.number > 1000)
-        let kept: Result<SmallResult, DatabaseError> = try await answer { _, done in control.query("SELECT @a AS a") { done($0) } }
+        let kept: Result<SmallResult, DatabaseError> = try await answer { _, done in
+            control.query("SELECT @a AS a") { done($0) }
+        }
         #expect(try kept.get()["a"] == "1")
         try await onLoop { _ in control.setTarget(nil) }
     }

@@ -48,11 +48,15 @@ import Testing
         silent.close()
     }
 
-    @Test func `a refusal is reported even if the server has closed the connection before the login could write`() async throws {
+    @Test func `a refusal is reported even if the server has closed the connection before the login could write`()
+        async throws
+    {
         let directory = try TestDirectory()
         let refusing = try SilentServer(path: directory.path + "/s")
         defer { refusing.close() }
-        var target = server.target(DatabaseAccount(user: "test", passwordHash: [UInt8](repeating: 1, count: 20), host: "10.1.2.3"))
+        var target = server.target(
+            DatabaseAccount(user: "test", passwordHash: [UInt8](repeating: 1, count: 20), host: "10.1.2.3")
+        )
         target.endpoint = .socket(directory.path + "/s")
         target.acceptsProxyHeader = true
         let result: Result<MariaDBConnection, DatabaseError> = try await answer("the refusal") { [target] loop, done in
@@ -139,7 +143,8 @@ import Testing
                         close()
                         return false
                     }
-                case .ended, .lastEnd: sink.onEnded = { if sink.outcome.ends.count == (moment == .ended ? 1 : 2) { close() } }
+                case .ended, .lastEnd:
+                    sink.onEnded = { if sink.outcome.ends.count == (moment == .ended ? 1 : 2) { close() } }
                 }
                 connection.execute(Array("SELECT seq, REPEAT('x', 100) FROM test.seq_1_to_50000; SELECT 2".utf8), sink)
             }
@@ -149,7 +154,8 @@ import Testing
         try await until("no descriptor left") { ProcessFacts.openDescriptors == before }
     }
 
-    @Test func `a sink may close its connection when it fails, and start the next statement when it ends`() async throws {
+    @Test func `a sink may close its connection when it fails, and start the next statement when it ends`() async throws
+    {
         let connection = try await open(server.target())
         let sink = Gatherer()
         let next = Gatherer()

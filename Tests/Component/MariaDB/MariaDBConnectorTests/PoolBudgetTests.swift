@@ -11,7 +11,11 @@ import Testing
         return try await onLoop { loop in
             let budget = PoolBudget(connectionsMax: connectionsMax)
             return (0..<2).map { _ in
-                let pool = ConnectionPool(loop, limits: PoolLimits(connectionsMax: connectionsMax, idleMs: 60_000, waitMs: 10_000), budget: budget)
+                let pool = ConnectionPool(
+                    loop,
+                    limits: PoolLimits(connectionsMax: connectionsMax, idleMs: 60_000, waitMs: 10_000),
+                    budget: budget
+                )
                 pool.use(server.target())
                 return pool
             }
@@ -36,7 +40,9 @@ import Testing
         try await until("all are closed") { pools[0].budget.idleCount == 0 }
     }
 
-    @Test(arguments: [1, 2, 3]) func `a pool whose callers never end does not keep another out`(connectionsMax: Int) async throws {
+    @Test(arguments: [1, 2, 3]) func `a pool whose callers never end does not keep another out`(connectionsMax: Int)
+        async throws
+    {
         let pools = try await pools(connectionsMax)
         let (busy, other) = (PoolCallers(), PoolCallers())
         try await onLoop { _ in for number in 0..<200 { busy.ask(pools[0], "\(number)") } }

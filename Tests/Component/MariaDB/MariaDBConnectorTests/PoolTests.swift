@@ -148,7 +148,9 @@ import Testing
         try await onLoop { _ in callers.giveBack(pool, "a") }
         try await until("all proofs") { proofs.problems.count == 21 }
         #expect(proofs.problems.filter { $0 == nil }.count == 20)
-        guard case .refused(let why)? = proofs.problems.compactMap(\.self).first, why.number == 1045 else { return #expect(Bool(false)) }
+        guard case .refused(let why)? = proofs.problems.compactMap(\.self).first, why.number == 1045 else {
+            return #expect(Bool(false))
+        }
         try await until("who came after them") { callers.connections["c"] != nil }
         try await onLoop { _ in
             pool.limits.waitTimeoutMs = 50
@@ -164,7 +166,11 @@ import Testing
         nonisolated init() {}
         func ask(_ pool: ConnectionPool, _ account: DatabaseAccount, _ question: String? = nil) {
             pool.authenticate(account, asking: question) { result in
-                if case .failure(let problem) = result { self.problems.append(problem) } else { self.problems.append(nil) }
+                if case .failure(let problem) = result {
+                    self.problems.append(problem)
+                } else {
+                    self.problems.append(nil)
+                }
             }
         }
     }
@@ -178,7 +184,9 @@ import Testing
         guard case .databaseDown? = problem else { return #expect(Bool(false), "\(String(describing: problem))") }
     }
 
-    @Test func `a database that refuses connections at once costs next to nothing, however many wait for it`() async throws {
+    @Test func `a database that refuses connections at once costs next to nothing, however many wait for it`()
+        async throws
+    {
         let directory = try TestDirectory()
         defer { directory.remove() }
         let path = directory.path + "/nobody.sock"
@@ -325,7 +333,9 @@ import Testing
             for name in ["a", "b"] { callers.giveBack(pool, name) }
         }
         for name in ["c", "d"] {
-            guard case .closed = callers.errors[name] else { return #expect(Bool(false), "\(name) was not turned away") }
+            guard case .closed = callers.errors[name] else {
+                return #expect(Bool(false), "\(name) was not turned away")
+            }
         }
         #expect(ProcessFacts.openDescriptors == before)
     }

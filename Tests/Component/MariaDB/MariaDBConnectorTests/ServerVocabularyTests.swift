@@ -4,7 +4,8 @@ import MariaDBConnector
 import StatementGate
 import Testing
 
-/// What the gate's tables say of variables and functions covers what the server has: a new release of MariaDB's that brings others is noticed here.
+/// What the gate's tables say of variables and functions covers what the server has: a new release of MariaDB's that
+/// brings others is noticed here.
 @Suite(.serialized, .server)
 @LoopActor struct ServerVocabularyTests {
     private let server: TestServer
@@ -24,31 +25,43 @@ import Testing
 
     @Test func `every global variable that can be set is classified`() async throws {
         let connection = try await open(server.target())
-        let rows = try await connection.run("SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE READ_ONLY = 'NO'").text
+        let rows = try await connection.run(
+            "SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE READ_ONLY = 'NO'"
+        ).text
         #expect(rows.count > 400)
-        #expect(rows.compactMap { $0[0] }.filter { !GlobalVariables.isClassified($0) } == [], "add them to GlobalVariables or SystemVariable")
+        #expect(
+            rows.compactMap { $0[0] }.filter { !GlobalVariables.isClassified($0) } == [],
+            "add them to GlobalVariables or SystemVariable"
+        )
         try await connection.end()
     }
 
     @Test func `the node's own queries return all rows, or fail`() async throws {
         #expect(try await server.sql("SELECT seq FROM test.seq_1_to_1500").rows.count == 1500)
-        await #expect(throws: DatabaseError.self) { try await server.sql("SELECT REPEAT('x', 1 << 20) FROM test.seq_1_to_129") }
+        await #expect(throws: DatabaseError.self) {
+            try await server.sql("SELECT REPEAT('x', 1 << 20) FROM test.seq_1_to_129")
+        }
     }
 
     @Test func `every function of the server is known for whether it gives the same on every node`() async throws {
         let connection = try await open(server.target())
         let rows = try await connection.run("SELECT LOWER(FUNCTION) FROM information_schema.SQL_FUNCTIONS").text
         #expect(rows.count > 150)
-        let unknown = rows.compactMap { $0[0] }.filter { !DeterministicFunction.contains($0) && !DeterministicFunction.isKnownNondeterministic($0) }
+        let unknown = rows.compactMap { $0[0] }.filter {
+            !DeterministicFunction.contains($0) && !DeterministicFunction.isKnownNondeterministic($0)
+        }
         #expect(unknown == [], "say in RepeatableFunction whether they do")
-        let both = rows.compactMap { $0[0] }.filter { DeterministicFunction.contains($0) && DeterministicFunction.isKnownNondeterministic($0) }
+        let both = rows.compactMap { $0[0] }.filter {
+            DeterministicFunction.contains($0) && DeterministicFunction.isKnownNondeterministic($0)
+        }
         #expect(both == [])
         try await connection.end()
     }
 
     @Test func `every character set that a client may choose is read as the server reads it`() async throws {
         let connection = try await open(server.target())
-        let names = try await connection.run("SELECT CHARACTER_SET_NAME FROM information_schema.CHARACTER_SETS").text.compactMap { $0[0] }
+        let names = try await connection.run("SELECT CHARACTER_SET_NAME FROM information_schema.CHARACTER_SETS").text
+            .compactMap { $0[0] }
         #expect(names.count > 35)
         for name in names {
             // UTF-16 and its like are for replies alone.

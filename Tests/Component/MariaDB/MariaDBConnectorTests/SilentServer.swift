@@ -38,7 +38,10 @@ struct SilentServer: Sendable {
         return SilentServer(port: UInt16(bigEndian: address.sin_port), fillers + [descriptor])
     }
 
-    private static func with<Address>(_ address: inout Address, _ body: (UnsafeMutablePointer<sockaddr>, socklen_t) -> Int32) -> Int32 {
+    private static func with<Address>(
+        _ address: inout Address,
+        _ body: (UnsafeMutablePointer<sockaddr>, socklen_t) -> Int32
+    ) -> Int32 {
         withUnsafeMutablePointer(to: &address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { body($0, socklen_t(MemoryLayout<Address>.size)) }
         }
@@ -47,7 +50,8 @@ struct SilentServer: Sendable {
     private static func listen<Address>(_ descriptor: Int32, _ address: inout Address, backlog: Int32) throws {
         let failed = with(&address) { pointer, size in
             var size = size
-            return bind(descriptor, pointer, size) | Glibc.listen(descriptor, backlog) | getsockname(descriptor, pointer, &size)
+            return bind(descriptor, pointer, size) | Glibc.listen(descriptor, backlog)
+                | getsockname(descriptor, pointer, &size)
         }
         if failed != 0 { throw SystemError("listen") }
     }

@@ -14,7 +14,9 @@ import Testing
     @Test func `values come back as they are: NULL, empty, binary, every byte`() async throws {
         let connection = try await open(server.target())
         let bytes = (0...255).map { byte in (byte < 16 ? "0" : "") + String(byte, radix: 16) }.joined()
-        let outcome = try await connection.run("SELECT NULL AS a, '' AS b, X'\(bytes)' AS c, 18446744073709551615 AS d, 'ä€😀' AS e")
+        let outcome = try await connection.run(
+            "SELECT NULL AS a, '' AS b, X'\(bytes)' AS c, 18446744073709551615 AS d, 'ä€😀' AS e"
+        )
         #expect(outcome.error == nil && outcome.ends.count == 1)
         #expect(outcome.columns.map { String(decoding: $0.name, as: UTF8.self) } == ["a", "b", "c", "d", "e"])
         #expect(outcome.columns[2].charset == 63 && outcome.columns[4].charset != 63)
@@ -24,9 +26,13 @@ import Testing
 
     @Test func `a statement without rows tells what it changed`() async throws {
         let connection = try await open(server.target())
-        _ = try await connection.run("CREATE OR REPLACE TABLE test.changed (id INT AUTO_INCREMENT PRIMARY KEY, a TINYINT)")
+        _ = try await connection.run(
+            "CREATE OR REPLACE TABLE test.changed (id INT AUTO_INCREMENT PRIMARY KEY, a TINYINT)"
+        )
         let inserted = try await connection.run("INSERT INTO test.changed (a) VALUES (1), (2), (3)")
-        #expect(inserted.ends.first?.affectedRows == 3 && inserted.ends.first?.insertID == 1 && inserted.columns.isEmpty)
+        #expect(
+            inserted.ends.first?.affectedRows == 3 && inserted.ends.first?.insertID == 1 && inserted.columns.isEmpty
+        )
         let cut = try await connection.run("INSERT IGNORE INTO test.changed (a) VALUES (1000)")
         #expect(cut.ends.first?.warningCount == 1)
         let none = try await connection.run("SELECT * FROM test.changed WHERE a = 99")
@@ -47,7 +53,8 @@ import Testing
     @Test func `an error on a late row comes after the rows before it`() async throws {
         let connection = try await open(server.target())
         let outcome = try await connection.run(
-            "SELECT seq, IF(seq = 200000, (SELECT 1 UNION SELECT 2), seq) FROM test.seq_1_to_300000")
+            "SELECT seq, IF(seq = 200000, (SELECT 1 UNION SELECT 2), seq) FROM test.seq_1_to_300000"
+        )
         #expect(outcome.error?.number == 1242)
         #expect(outcome.rowCount > 1000 && outcome.rowCount < 200_000 && outcome.ends.isEmpty)
         #expect(try await connection.run("SELECT 1").text == [["1"]])
@@ -137,7 +144,9 @@ import Testing
         let id = connection.connectionID
         let replies = Killed()
         try await onLoop { _ in
-            for sql in ["SELECT SLEEP(100)", "SELECT 1", "INSERT INTO test.nowhere VALUES (1)", "SELECT 2"] { replies.run(connection, sql) }
+            for sql in ["SELECT SLEEP(100)", "SELECT 1", "INSERT INTO test.nowhere VALUES (1)", "SELECT 2"] {
+                replies.run(connection, sql)
+            }
         }
         try await until("the first is at work") { !connection.isIdle }
         try await server.sql("KILL \(id)")
@@ -164,9 +173,11 @@ import Testing
         _ = try await connection.run(
             """
             CREATE OR REPLACE PROCEDURE test.several() BEGIN
-                SELECT 1 AS one; SELECT 2, 3 UNION SELECT 4, 5; CREATE OR REPLACE TABLE test.made (a INT); INSERT INTO test.made VALUES (1), (2);
+                SELECT 1 AS one; SELECT 2, 3 UNION SELECT 4, 5; CREATE OR REPLACE TABLE test.made (a INT); INSERT INTO \
+            test.made VALUES (1), (2);
             END
-            """)
+            """
+        )
         let called = try await connection.run("CALL test.several()")
         #expect(called.error == nil && called.text == [["1"], ["2", "3"], ["4", "5"]])
         #expect(called.ends.map(\.hasMoreResults) == [true, true, false])
@@ -179,8 +190,8 @@ import Testing
 
     @Test func `the session's GTID, mode and schema are followed`() async throws {
         let setup = [
-            "SET session_track_system_variables='last_gtid,sql_mode', session_track_schema=1", "CREATE DATABASE IF NOT EXISTS followed",
-            "CREATE OR REPLACE TABLE followed.t (a INT)",
+            "SET session_track_system_variables='last_gtid,sql_mode', session_track_schema=1",
+            "CREATE DATABASE IF NOT EXISTS followed", "CREATE OR REPLACE TABLE followed.t (a INT)",
         ]
         let connection = try await open(server.target(setup: setup))
         let inserted = try await connection.run("INSERT INTO followed.t VALUES (1)")

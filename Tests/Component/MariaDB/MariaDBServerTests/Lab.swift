@@ -5,7 +5,8 @@ import MariaDBServer
 import Synchronization
 import Testing
 
-/// A directory of its own, and the servers in it with what they reported. All are stopped and all is removed when it goes.
+/// A directory of its own, and the servers in it with what they reported. All are stopped and all is removed when it
+/// goes.
 final class Lab: Sendable {
     /// With a space in it, to see that every path is quoted.
     let directory: String
@@ -13,7 +14,9 @@ final class Lab: Sendable {
 
     init(below more: String = "node 1") throws {
         var template = Array("/tmp/ddbnode-test-XXXXXX".utf8CString)
-        root = try #require(mkdtemp(&template)).withMemoryRebound(to: CChar.self, capacity: template.count) { String(cString: $0) }
+        root = try #require(mkdtemp(&template)).withMemoryRebound(to: CChar.self, capacity: template.count) {
+            String(cString: $0)
+        }
         directory = root + "/" + more
     }
 
@@ -23,7 +26,11 @@ final class Lab: Sendable {
         var options = PrivateServerOptions(directory: directory, serverID: 7, role: role)
         options.operatorSettings = [ServerSetting(name: "innodb-buffer-pool-size", value: "32M")]
         options.accounts = [
-            ServerAccount(name: "gate", password: "it's \\ \"secret\"", privileges: ["SELECT, INSERT, CREATE ON *.*", "CREATE ROUTINE ON *.*"])
+            ServerAccount(
+                name: "gate",
+                password: "it's \\ \"secret\"",
+                privileges: ["SELECT, INSERT, CREATE ON *.*", "CREATE ROUTINE ON *.*"]
+            )
         ]
         return options
     }
@@ -39,7 +46,12 @@ final class Lab: Sendable {
     /// Runs SQL as an account of `options()`, or as the system's root.
     func sql(_ text: String, as user: String = "gate", socket: String? = nil) -> (output: String, code: Int32) {
         let password = user == "gate" ? "--password='it'\\''s \\ \"secret\"'" : ""
-        return Lab.shell("mariadb --no-defaults --skip-ssl -N -S '\(socket ?? directory + "/mariadb.sock")' -u\(user) \(password) -e '\(text)'")
+        return Lab.shell(
+            """
+            mariadb --no-defaults --skip-ssl -N -S '\(socket ?? directory + "/mariadb.sock")' -u\(user) \(password) -e \
+            '\(text)'
+            """
+        )
     }
 }
 
@@ -68,14 +80,18 @@ final class Watched: Sendable {
 
     /// The first event that matches, waited for; nil fails the test with what came instead.
     func first<T>(
-        within seconds: Double = 30, at location: SourceLocation = #_sourceLocation, _ match: @Sendable (ServerEvent) -> T?
+        within seconds: Double = 30,
+        at location: SourceLocation = #_sourceLocation,
+        _ match: @Sendable (ServerEvent) -> T?
     ) async throws -> T {
         let found = try await eventually(seconds, unless: isOver) { self.all.lazy.compactMap(match).first }
         return try #require(found, "\(all)", sourceLocation: location)
     }
 
     /// The nth readiness.
-    func ready(_ number: Int = 1, within seconds: Double = 30, at location: SourceLocation = #_sourceLocation) async throws -> RunningServer {
+    func ready(_ number: Int = 1, within seconds: Double = 30, at location: SourceLocation = #_sourceLocation)
+        async throws -> RunningServer
+    {
         let found = try await eventually(seconds, unless: isOver) { () -> RunningServer? in
             let all = self.all.compactMap { if case .ready(let running) = $0 { running } else { nil } }
             return all.count >= number ? all[number - 1] : nil
@@ -83,7 +99,9 @@ final class Watched: Sendable {
         return try #require(found, "\(all)", sourceLocation: location)
     }
 
-    func problem(within seconds: Double = 30, at location: SourceLocation = #_sourceLocation) async throws -> MariaDBServerError {
+    func problem(within seconds: Double = 30, at location: SourceLocation = #_sourceLocation) async throws
+        -> MariaDBServerError
+    {
         try await first(within: seconds, at: location) { if case .failed(let problem) = $0 { problem } else { nil } }
     }
 

@@ -12,7 +12,10 @@ struct ServerProblemTests {
         let watched = Watched(options)
         let problem = try await watched.problem()
         #expect(problem == .programMissing("mariadbd-nowhere"))
-        #expect(problem.description.contains("apt-get install mariadb-server") && problem.description.contains("database.program"))
+        #expect(
+            problem.description.contains("apt-get install mariadb-server")
+                && problem.description.contains("database.program")
+        )
         try await watched.stop()
     }
 
@@ -31,11 +34,18 @@ struct ServerProblemTests {
         options.installProgram = lab.directory + "/installer"
         #expect(
             Lab.shell(
-                "mkdir -p '\(lab.directory)'; cd '\(lab.directory)'; printf '#!/bin/sh\\necho ERROR: no luck; echo advice; exit 3' > installer; chmod +x installer"
+                """
+                mkdir -p '\(lab.directory)'; cd '\(lab.directory)'; printf '#!/bin/sh\\necho ERROR: no luck; echo \
+                advice; exit 3' > installer; chmod +x installer
+                """
             )
-            .code == 0)
+            .code == 0
+        )
         let watched = Watched(options)
-        #expect(try await watched.problem() == .creationFailed(how: "ended with exit code 3", lastLogLines: ["ERROR: no luck"]))
+        #expect(
+            try await watched.problem()
+                == .creationFailed(how: "ended with exit code 3", lastLogLines: ["ERROR: no luck"])
+        )
         try await watched.stop()
     }
 
@@ -63,10 +73,13 @@ struct ServerProblemTests {
         #expect(Lab.shell("umount '\(lab.directory)'").code == 0)
         #expect(
             problem == .noSpace(path: lab.directory, freeMiB: 7, neededMiB: 256)
-                || problem == .noSpace(path: lab.directory, freeMiB: 8, neededMiB: 256))
+                || problem == .noSpace(path: lab.directory, freeMiB: 8, neededMiB: 256)
+        )
     }
 
-    @Test func `an option that mariadbd does not know fails the first start after three tries, with its words`() async throws {
+    @Test func `an option that mariadbd does not know fails the first start after three tries, with its words`()
+        async throws
+    {
         let lab = try Lab()
         var options = lab.options()
         options.operatorSettings = [ServerSetting(name: "no-such-option", value: "1")]

@@ -16,7 +16,9 @@ struct MechanismTests {
         }
         #expect(names.count > 30)
         // The node starts the scheduler itself if the option asks for it.
-        #expect(names.filter { OptionRules.refusal(of: DatabaseOption(name: $0, value: "1")) == nil } == ["event_scheduler"])
+        #expect(
+            names.filter { OptionRules.refusal(of: DatabaseOption(name: $0, value: "1")) == nil } == ["event_scheduler"]
+        )
     }
 
     @Test func `a program that cannot be run is an error with its reason`() throws {
@@ -30,7 +32,14 @@ struct MechanismTests {
     @Test func `the tools that are installed with a configured server come first`() throws {
         let lab = try Lab(below: "prefix")
         let files = "sbin/mariadbd bin/mariadb-backup"
-        #expect(Lab.shell("mkdir -p '\(lab.directory)' && cd '\(lab.directory)' && mkdir bin sbin && touch \(files) && chmod +x \(files)").code == 0)
+        #expect(
+            Lab.shell(
+                """
+                mkdir -p '\(lab.directory)' && cd '\(lab.directory)' && mkdir bin sbin && touch \(files) && chmod +x \
+                \(files)
+                """
+            ).code == 0
+        )
         let programs = MariaDBPrograms(server: lab.directory + "/sbin/mariadbd")
         #expect(try programs.backup() == lab.directory + "/sbin/../bin/mariadb-backup")
         #expect(try programs.mbstream() == MariaDBPrograms(server: nil).mbstream())
@@ -47,7 +56,11 @@ struct MechanismTests {
 
     @Test func `a server that never was ready is given up after three starts`() {
         var policy = RestartPolicy()
-        #expect((0..<3).map { _ in policy.decideAfterExit(healthyMs: 0) } == [.restart(inMs: 200), .restart(inMs: 400), .giveUp])
+        #expect(
+            (0..<3).map { _ in policy.decideAfterExit(healthyMs: 0) } == [
+                .restart(inMs: 200), .restart(inMs: 400), .giveUp,
+            ]
+        )
     }
 
     @Test func `a greeting tells the version, an error packet none`() {
@@ -60,11 +73,18 @@ struct MechanismTests {
     @Test func `a socket directory that others can enter is refused`() throws {
         let lab = try Lab(below: "open")
         #expect(mkdir(lab.directory, 0o755) == 0)
-        #expect(throws: MariaDBServerError.socketDirectoryUnsafe(path: lab.directory, why: "other users have access to it")) {
+        #expect(
+            throws: MariaDBServerError.socketDirectoryUnsafe(path: lab.directory, why: "other users have access to it")
+        ) {
             try ServerPaths.verifyPrivate(lab.directory)
         }
         #expect(symlink("/tmp", lab.directory + "/link") == 0)
-        #expect(throws: MariaDBServerError.socketDirectoryUnsafe(path: lab.directory + "/link", why: "it is not a directory itself")) {
+        #expect(
+            throws: MariaDBServerError.socketDirectoryUnsafe(
+                path: lab.directory + "/link",
+                why: "it is not a directory itself"
+            )
+        ) {
             try ServerPaths.verifyPrivate(lab.directory + "/link")
         }
     }

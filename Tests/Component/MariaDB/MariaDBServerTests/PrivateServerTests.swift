@@ -72,7 +72,14 @@ struct PrivateServerTests {
 
     @Test func `files half-made by a crash are made again`() async throws {
         let lab = try Lab()
-        #expect(Lab.shell("mkdir -p '\(lab.directory)/mariadb.creating/mysql'; echo x > '\(lab.directory)/mariadb.creating/ibdata1'").code == 0)
+        #expect(
+            Lab.shell(
+                """
+                mkdir -p '\(lab.directory)/mariadb.creating/mysql'; echo x > \
+                '\(lab.directory)/mariadb.creating/ibdata1'
+                """
+            ).code == 0
+        )
         let watched = Watched(lab.options())
         _ = try await watched.ready()
         #expect(watched.all.first == .creating && access(lab.directory + "/mariadb.creating", F_OK) != 0)
@@ -87,9 +94,15 @@ struct PrivateServerTests {
         let data = lab.directory + "/mariadb"
         let user = geteuid() == 0 ? "--user=root" : ""
         let left = Lab.shell(
-            "mariadbd --no-defaults '--datadir=\(data)' '--socket=\(data)/x.sock' --skip-networking \(user) > '\(data)/x.log' 2>&1 & echo $!")
+            """
+            mariadbd --no-defaults '--datadir=\(data)' '--socket=\(data)/x.sock' --skip-networking \(user) > \
+            '\(data)/x.log' 2>&1 & echo $!
+            """
+        )
         let pid = try #require(Int32(left.output.dropLast()))
-        #expect(try await eventually(20) { lab.sql("SELECT 1", socket: data + "/x.sock").code == 0 ? true : nil } == true)
+        #expect(
+            try await eventually(20) { lab.sql("SELECT 1", socket: data + "/x.sock").code == 0 ? true : nil } == true
+        )
         let watched = Watched(lab.options())
         _ = try await watched.ready()
         #expect(watched.all.first == .orphanStopped(pid: pid))

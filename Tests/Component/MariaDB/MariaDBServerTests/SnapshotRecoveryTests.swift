@@ -13,7 +13,10 @@ struct SnapshotRecoveryTests {
     private static let lefts = [
         Left(found: ["mariadb/old", "mariadb.receiving/half", "mariadb.copying/login.cnf"], after: "mariadb/old"),
         Left(found: ["mariadb.before/old", "mariadb.receiving/new"], after: "mariadb/old"),
-        Left(found: ["mariadb.before/old", "mariadb/ddbnode.snapshot"], after: "mariadb.before/old mariadb/ddbnode.snapshot"),
+        Left(
+            found: ["mariadb.before/old", "mariadb/ddbnode.snapshot"],
+            after: "mariadb.before/old mariadb/ddbnode.snapshot"
+        ),
         Left(found: ["mariadb.before/old", "mariadb/new"], after: "mariadb/new"),
         Left(found: ["mariadb.receiving/half"], after: ""),
     ]

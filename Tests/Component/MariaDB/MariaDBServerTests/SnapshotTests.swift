@@ -8,7 +8,9 @@ import Testing
 private final class Checksum: StreamDigest {
     private let hash = Mutex(UInt64(0xcbf2_9ce4_8422_2325))
 
-    func update(_ bytes: UnsafeRawBufferPointer) { hash.withLock { for byte in bytes { $0 = ($0 ^ UInt64(byte)) &* 0x100_0000_01b3 } } }
+    func update(_ bytes: UnsafeRawBufferPointer) {
+        hash.withLock { for byte in bytes { $0 = ($0 ^ UInt64(byte)) &* 0x100_0000_01b3 } }
+    }
     func digest() -> [UInt8] { withUnsafeBytes(of: hash.withLock { $0 }) { Array($0) } }
 }
 
@@ -25,10 +27,13 @@ private final class Passage: Sendable {
 
     /// `change` may alter what is claimed of the stream at its end.
     static func begin(
-        from options: SnapshotSourceOptions, to directory: String, change: @escaping @Sendable (SnapshotSummary) -> SnapshotSummary = { $0 }
+        from options: SnapshotSourceOptions,
+        to directory: String,
+        change: @escaping @Sendable (SnapshotSummary) -> SnapshotSummary = { $0 }
     ) -> Passage {
         let passage = Passage()
-        let restore = SnapshotRestore(directory: directory, programs: MariaDBPrograms(server: nil), digest: Checksum()) { [weak passage] in
+        let restore = SnapshotRestore(directory: directory, programs: MariaDBPrograms(server: nil), digest: Checksum())
+        { [weak passage] in
             passage?.heard($0)
         }
         let source = SnapshotSource(options, digest: Checksum()) { [weak passage] in passage?.heard($0, change) }
@@ -53,7 +58,11 @@ private final class Passage: Sendable {
     }
 
     private func heard(_ event: SnapshotRestore.Event) {
-        if case .consumedBytes = event { ends.withLock { $0?.source.requestNextPiece() } } else { told.withLock { $0.restored.append(event) } }
+        if case .consumedBytes = event {
+            ends.withLock { $0?.source.requestNextPiece() }
+        } else {
+            told.withLock { $0.restored.append(event) }
+        }
     }
 
     func cancel() {
@@ -66,7 +75,9 @@ private final class Passage: Sendable {
     var bytes: Int { told.withLock { $0.bytes } }
 
     /// How it ended: the position, or why not.
-    func end(within seconds: Double = 60, at location: SourceLocation = #_sourceLocation) async throws -> Result<Position, MariaDBServerError> {
+    func end(within seconds: Double = 60, at location: SourceLocation = #_sourceLocation) async throws -> Result<
+        Position, MariaDBServerError
+    > {
         let found = try await eventually(seconds) { () -> Result<Position, MariaDBServerError>? in
             told.withLock { told in
                 for case .failed(let problem) in told.received { return .failure(problem) }
@@ -83,7 +94,11 @@ private final class Passage: Sendable {
 
 @Suite(.serialized)
 struct SnapshotTests {
-    private static let administrator = ServerAccount(name: "admin", password: "a b'c", privileges: ["ALL PRIVILEGES ON *.*"])
+    private static let administrator = ServerAccount(
+        name: "admin",
+        password: "a b'c",
+        privileges: ["ALL PRIVILEGES ON *.*"]
+    )
 
     private func options(_ lab: Lab) -> PrivateServerOptions {
         var options = lab.options()
@@ -94,7 +109,12 @@ struct SnapshotTests {
     private func source(_ running: RunningServer, _ lab: Lab) -> SnapshotSourceOptions {
         SnapshotSourceOptions(
             directory: lab.directory,
-            login: ServerLogin(.socket(running.socket), user: Self.administrator.name, password: Self.administrator.password))
+            login: ServerLogin(
+                .socket(running.socket),
+                user: Self.administrator.name,
+                password: Self.administrator.password
+            )
+        )
     }
 
     /// A server with some data, in a directory of its own.
@@ -102,20 +122,28 @@ struct SnapshotTests {
         let watched = Watched(options(lab))
         let running = try await watched.ready()
         let sql =
-            "CREATE DATABASE relay_x; CREATE TABLE relay_x.t (a INT PRIMARY KEY, b LONGTEXT); INSERT INTO relay_x.t SELECT seq, REPEAT(MD5(seq), 300) FROM relay_x.seq_1_to_3000"
+            """
+            CREATE DATABASE relay_x; CREATE TABLE relay_x.t (a INT PRIMARY KEY, b LONGTEXT); INSERT INTO relay_x.t \
+            SELECT seq, REPEAT(MD5(seq), 300) FROM relay_x.seq_1_to_3000
+            """
         try #require(lab.sql(sql, as: "root").code == 0)
         return (watched, running)
     }
 
     private func listing(_ lab: Lab) -> String { Lab.shell("ls '\(lab.directory)'").output }
 
-    @Test func `a copy of a running server is a server's data directory with the same rows, and knows its position`() async throws {
+    @Test func `a copy of a running server is a server's data directory with the same rows, and knows its position`()
+        async throws
+    {
         let (lab, other) = (try Lab(), try Lab())
         let (watched, running) = try await filled(lab)
         let passage = Passage.begin(from: source(running, lab), to: other.directory)
         let position = try await passage.end().get()
         #expect("\(position)" == "0-7-3" && passage.bytes > 20 << 20)
-        #expect(try await eventually(5) { Lab.shell("ls '\(lab.directory)'").output.contains("copying") ? nil : true } == true)
+        #expect(
+            try await eventually(5) { Lab.shell("ls '\(lab.directory)'").output.contains("copying") ? nil : true }
+                == true
+        )
         #expect(listing(other).contains("mariadb.receiving\n") && !listing(other).contains("mariadb\n"))
         let files = try SnapshotFiles(directory: other.directory)
         try files.installIncoming()
@@ -146,7 +174,8 @@ struct SnapshotTests {
         try await watched.stop()
     }
 
-    @Test func `who does not take the stream holds the program up, and a stop ends it and leaves nothing`() async throws {
+    @Test func `who does not take the stream holds the program up, and a stop ends it and leaves nothing`() async throws
+    {
         let (lab, other) = (try Lab(), try Lab())
         let (watched, running) = try await filled(lab)
         let bytes = Mutex(0)
@@ -156,17 +185,26 @@ struct SnapshotTests {
         source.start()
         for count in 1...3 {
             source.requestNextPiece()
-            #expect(try await eventually(30) { bytes.withLock { $0 } == count * SnapshotSource.pieceBytesMax ? true : nil } == true)
+            #expect(
+                try await eventually(30) { bytes.withLock { $0 } == count * SnapshotSource.pieceBytesMax ? true : nil }
+                    == true
+            )
         }
         func isRunning() -> Bool {
-            Lab.shell("cat /proc/[0-9]*/cmdline | tr '\\0' ' '").output.contains("--target-dir=\(lab.directory)/mariadb.copying")
+            Lab.shell("cat /proc/[0-9]*/cmdline | tr '\\0' ' '").output.contains(
+                "--target-dir=\(lab.directory)/mariadb.copying"
+            )
         }
         #expect(isRunning())
         source.cancel()
         #expect(try await eventually(10) { isRunning() ? nil : true } == true)
         #expect(try await eventually(10) { listing(lab).contains("copying") ? nil : true } == true)
         #expect(bytes.withLock { $0 } == 3 * SnapshotSource.pieceBytesMax)
-        let restore = SnapshotRestore(directory: other.directory, programs: MariaDBPrograms(server: nil), digest: Checksum()) { _ in }
+        let restore = SnapshotRestore(
+            directory: other.directory,
+            programs: MariaDBPrograms(server: nil),
+            digest: Checksum()
+        ) { _ in }
         restore.start()
         #expect(try await eventually(10) { listing(other).contains("receiving") ? true : nil } == true)
         restore.cancel()
@@ -190,7 +228,11 @@ struct SnapshotTests {
 
 struct SnapshotFilesTests {
     private func make(_ lab: Lab, _ paths: [String]) {
-        for path in paths { _ = Lab.shell("mkdir -p '\(lab.directory)/\(path)' && echo 0-1-5 > '\(lab.directory)/\(path)/ddbnode.snapshot'") }
+        for path in paths {
+            _ = Lab.shell(
+                "mkdir -p '\(lab.directory)/\(path)' && echo 0-1-5 > '\(lab.directory)/\(path)/ddbnode.snapshot'"
+            )
+        }
     }
 
     private func listing(_ lab: Lab) -> String { Lab.shell("ls '\(lab.directory)' | grep -v lock").output }

@@ -16,25 +16,41 @@ struct TableRestoreTests {
         CREATE PROCEDURE book(n INT) INSERT INTO ledger VALUES (n);
         CREATE TRIGGER booked /* after an order, on time */ AFTER INSERT ON orders -- once for each row
         FOR\tEACH\r\nROW CALL book(NEW.id);
-        CREATE VIEW v AS SELECT id FROM ledger; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DO 0; INSERT INTO orders () VALUES ()
+        CREATE VIEW v AS SELECT id FROM ledger; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DO 0; INSERT INTO orders () \
+        VALUES ()
         """
     private static let statementsMax = 300
 
     private struct Servers {
         let scratch: TestServer, live: TestServer
 
-        func connect(_ server: TestServer, as user: String = TestServer.account.user) throws(OperationFailure) -> BlockingConnection {
-            try .forLoading(socket: server.socket, name: "the server", user: user, password: TestServer.account.password)
+        func connect(_ server: TestServer, as user: String = TestServer.account.user) throws(OperationFailure)
+            -> BlockingConnection
+        {
+            try .forLoading(
+                socket: server.socket,
+                name: "the server",
+                user: user,
+                password: TestServer.account.password
+            )
         }
 
-        /// Returns the error of a restore that may send so many statements. If it cannot clean up, it ends as a killed node's would.
-        func restore(_ table: String, quota: Int = 0, cleansUp: Bool = true, meanwhile: () -> Void = {}) throws -> String? {
-            try connect(live).run("ALTER USER limited@localhost WITH MAX_QUERIES_PER_HOUR \(quota)", "FLUSH USER_RESOURCES")
+        /// Returns the error of a restore that may send so many statements. If it cannot clean up, it ends as a killed
+        /// node's would.
+        func restore(_ table: String, quota: Int = 0, cleansUp: Bool = true, meanwhile: () -> Void = {}) throws
+            -> String?
+        {
+            try connect(live).run(
+                "ALTER USER limited@localhost WITH MAX_QUERIES_PER_HOUR \(quota)",
+                "FLUSH USER_RESOURCES"
+            )
             let name = QualifiedName(database: "shop", table: table)
             var request = TableRestoreRequest(table: name, copy: name, target: .latest, history: nil)
             request.keepsForeignKeys = true
             request.keepsTriggers = true
-            let source = TableRestore.Source(position: .start, time: Moment(seconds: 0)) { () throws(OperationFailure) in try connect(scratch) }
+            let source = TableRestore.Source(position: .start, time: Moment(seconds: 0)) {
+                () throws(OperationFailure) in try connect(scratch)
+            }
             var connectionCount = 0
             func connectLive() throws(OperationFailure) -> BlockingConnection {
                 connectionCount += 1
@@ -43,12 +59,18 @@ struct TableRestoreTests {
             }
             do throws(OperationFailure) {
                 let result = try TableRestore(request).run(from: source, connect: connectLive) { _ in }
-                #expect(result.omissions.allSatisfy { $0.hasPrefix("The status of the event") || $0.hasPrefix("The default of") })
+                #expect(
+                    result.omissions.allSatisfy {
+                        $0.hasPrefix("The status of the event") || $0.hasPrefix("The default of")
+                    }
+                )
                 return nil
             } catch { return error.description }
         }
 
-        func objects() throws -> [String] { try Definition.list(on: connect(live), in: "shop").filter { $0.kind != .database }.map(\.name) }
+        func objects() throws -> [String] {
+            try Definition.list(on: connect(live), in: "shop").filter { $0.kind != .database }.map(\.name)
+        }
 
         /// An application's order is booked, and its keys hold.
         func requireWorking(_ insert: String) throws {
@@ -64,14 +86,19 @@ struct TableRestoreTests {
             try await withServer(id: 2) { live in
                 try await scratch.sql(Self.schema)
                 try await live.sql(
-                    "INSERT INTO mysql.global_priv SELECT 'localhost', 'limited', Priv FROM mysql.global_priv WHERE User = 'test' LIMIT 1; FLUSH PRIVILEGES"
+                    """
+                    INSERT INTO mysql.global_priv SELECT 'localhost', 'limited', Priv FROM mysql.global_priv WHERE \
+                    User = 'test' LIMIT 1; FLUSH PRIVILEGES
+                    """
                 )
                 try body(Servers(scratch: scratch, live: live))
             }
         }
     }
 
-    @Test(arguments: [true, false]) func `after any statement, a database has all of its tables or none`(cleansUp: Bool) async throws {
+    @Test(arguments: [true, false]) func `after any statement, a database has all of its tables or none`(cleansUp: Bool)
+        async throws
+    {
         try await withServers { servers in
             let live = try servers.connect(servers.live)
             var outcomes: Set<Bool> = []
@@ -91,10 +118,15 @@ struct TableRestoreTests {
                     #expect(throws: OperationFailure.self, "\(quota)") { try live.textValue("SELECT NEXTVAL(shop.s)") }
                     // A routine has no temporary name, so the next run cannot tell it from a client's.
                     let again = try servers.restore("")
-                    #expect(objects.contains("book") ? again?.contains("or drop it") == true : again == nil, "\(quota): \(again ?? "")")
+                    #expect(
+                        objects.contains("book") ? again?.contains("or drop it") == true : again == nil,
+                        "\(quota): \(again ?? "")"
+                    )
                 }
                 guard error != nil else {
-                    #expect(objects == ["s", "ledger", "orders", "book", "v", "booked", "e"] && outcomes == [true, false])
+                    #expect(
+                        objects == ["s", "ledger", "orders", "book", "v", "booked", "e"] && outcomes == [true, false]
+                    )
                     return
                 }
                 outcomes.insert(isPublished)
@@ -103,11 +135,16 @@ struct TableRestoreTests {
         }
     }
 
-    @Test(arguments: [true, false]) func `after any statement, a table has its keys and triggers or is absent`(cleansUp: Bool) async throws {
+    @Test(arguments: [true, false]) func `after any statement, a table has its keys and triggers or is absent`(
+        cleansUp: Bool
+    ) async throws {
         try await withServers { servers in
             let live = try servers.connect(servers.live)
             try live.run(
-                "CREATE DATABASE shop", "USE shop", "CREATE TABLE ledger SELECT 7 AS id", "CREATE PROCEDURE book(n INT) INSERT INTO ledger VALUES (n)"
+                "CREATE DATABASE shop",
+                "USE shop",
+                "CREATE TABLE ledger SELECT 7 AS id",
+                "CREATE PROCEDURE book(n INT) INSERT INTO ledger VALUES (n)"
             )
             for quota in 1...Self.statementsMax {
                 guard try servers.restore("orders", quota: quota, cleansUp: cleansUp) != nil else {
@@ -124,8 +161,13 @@ struct TableRestoreTests {
     @Test func `a table that a client creates meanwhile stays, and nothing is published`() async throws {
         try await withServers { servers in
             let live = try servers.connect(servers.live)
-            let error = try servers.restore("") { try? live.run("CREATE DATABASE shop", "CREATE TABLE shop.orders SELECT 'mine' AS owner") }
-            #expect(error?.contains("already exists") == true && error?.hasSuffix("nothing was restored") == true, "\(error ?? "")")
+            let error = try servers.restore("") {
+                try? live.run("CREATE DATABASE shop", "CREATE TABLE shop.orders SELECT 'mine' AS owner")
+            }
+            #expect(
+                error?.contains("already exists") == true && error?.hasSuffix("nothing was restored") == true,
+                "\(error ?? "")"
+            )
             #expect(try servers.objects() == ["orders"] && live.textValue("SELECT owner FROM shop.orders") == "mine")
         }
     }

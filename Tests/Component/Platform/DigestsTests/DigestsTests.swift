@@ -5,7 +5,9 @@ import Testing
 struct DigestsTests {
     private func bytes(_ hex: String) -> [UInt8] {
         let digits = Array(hex.utf8)
-        return stride(from: 0, to: digits.count, by: 2).compactMap { UInt8(String(decoding: digits[$0..<$0 + 2], as: UTF8.self), radix: 16) }
+        return stride(from: 0, to: digits.count, by: 2).compactMap {
+            UInt8(String(decoding: digits[$0..<$0 + 2], as: UTF8.self), radix: 16)
+        }
     }
 
     /// Keys, messages and digests of RFC 4231.
@@ -28,10 +30,12 @@ struct DigestsTests {
                 "82558a389a443c0ea4cc819899f2083a85f0faa3e578f8077a2e3ff46729665b"
             ),
             (
-                [UInt8](repeating: 0xaa, count: 131), Array("Test Using Larger Than Block-Size Key - Hash Key First".utf8),
+                [UInt8](repeating: 0xaa, count: 131),
+                Array("Test Using Larger Than Block-Size Key - Hash Key First".utf8),
                 "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54"
             ),
-        ] as [([UInt8], [UInt8], String)])
+        ] as [([UInt8], [UInt8], String)]
+    )
     func `HMAC-SHA256 is that of RFC 4231`(_ key: [UInt8], _ message: [UInt8], _ digest: String) {
         #expect(Digests.hex(Digests.hmacSHA256(key: key, message)) == digest)
     }
@@ -80,7 +84,9 @@ struct DigestsTests {
 
     @Test func `a native password's response is checked as the server does`() {
         // SHA1(SHA1('secret')) is what MariaDB's PASSWORD('secret') shows.
-        #expect(Digests.hex(Digests.sha1(Digests.sha1(Array("secret".utf8)))) == "14e65567abdb5135d0cfd9a70b3032c179a49ee7")
+        #expect(
+            Digests.hex(Digests.sha1(Digests.sha1(Array("secret".utf8)))) == "14e65567abdb5135d0cfd9a70b3032c179a49ee7"
+        )
         let salt = [UInt8](1...20)
         let once = Digests.sha1(Array("secret".utf8))
         let response = zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
@@ -126,7 +132,9 @@ struct DigestsTests {
     @Test func `damage and lies about the length are found`() throws {
         let bytes = [UInt8](repeating: 7, count: 10_000)
         var packed = try #require(pack(bytes))
-        for count in [0, -1, 9999, 10_001, 1 << 40] { #expect(Compression.inflated(packed, count: count) == nil, "\(count)") }
+        for count in [0, -1, 9999, 10_001, 1 << 40] {
+            #expect(Compression.inflated(packed, count: count) == nil, "\(count)")
+        }
         #expect(Compression.inflated(Array(packed.dropLast()), count: 10_000) == nil)
         #expect(Compression.inflated([], count: 10_000) == nil)
         packed[packed.count / 2] ^= 0x55

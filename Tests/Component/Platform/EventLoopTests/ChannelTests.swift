@@ -6,7 +6,8 @@ import Testing
 
 @Suite(.serialized)
 struct ChannelTests {
-    /// Sends a pattern in writes of random sizes while the channel is not full, and checks the pattern that comes from the other side.
+    /// Sends a pattern in writes of random sizes while the channel is not full, and checks the pattern that comes from
+    /// the other side.
     @LoopActor private final class Talker: ChannelHandler {
         let channel: Channel
         let total: Int
@@ -49,7 +50,9 @@ struct ChannelTests {
 
         private func matches(_ bytes: UnsafeRawBufferPointer) -> Bool {
             guard bytes.count <= total - received, let here = bytes.baseAddress else { return false }
-            return all.withUnsafeBytes { all in all.baseAddress.map { memcmp($0 + received, here, bytes.count) == 0 } ?? false }
+            return all.withUnsafeBytes { all in
+                all.baseAddress.map { memcmp($0 + received, here, bytes.count) == 0 } ?? false
+            }
         }
 
         func outputDrained() {
@@ -62,13 +65,17 @@ struct ChannelTests {
     }
 
     /// Input that fills the read buffer exactly causes a second read, and large output fills the socket.
-    @Test(arguments: [false, true]) func `a socket in blocking mode does not block the loop`(isSending: Bool) async throws {
+    @Test(arguments: [false, true]) func `a socket in blocking mode does not block the loop`(isSending: Bool)
+        async throws
+    {
         var ends: [Int32] = [0, 0]
         try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
         let (own, peer, bufferBytes) = (ends[0], ends[1], 128 << 10)
         defer { close(peer) }
         var timeout = timeval(tv_sec: 5, tv_usec: 0)
-        for option in [SO_RCVTIMEO, SO_SNDTIMEO] { setsockopt(own, SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size)) }
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(own, SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size))
+        }
         let all = pattern(1 << 20)
         if !isSending { try #require(send(peer, all, bufferBytes, Int32(MSG_DONTWAIT)) == bufferBytes) }
         let began = ContinuousClock.now
@@ -78,7 +85,9 @@ struct ChannelTests {
             if isSending { talker.send() }
             return talker
         }
-        try await until("the transfer") { isSending ? talker.channel.totalBytesSent > 0 : talker.received == bufferBytes }
+        try await until("the transfer") {
+            isSending ? talker.channel.totalBytesSent > 0 : talker.received == bufferBytes
+        }
         try await onLoop { _ in talker.channel.close() }
         #expect(began.duration(to: .now) < .seconds(5))
     }
@@ -218,7 +227,9 @@ struct ChannelTests {
         try await until("the end") { wire.recorder.ends == [.closedByPeer] }
     }
 
-    @Test func `what is written in one turn leaves in its order, and the new handler hears after a hand-over`() async throws {
+    @Test func `what is written in one turn leaves in its order, and the new handler hears after a hand-over`()
+        async throws
+    {
         let wire = try await Wire.open()
         let second = Recorder()
         try await onLoop { _ in
@@ -239,7 +250,8 @@ struct ChannelTests {
             let wires: [(Held<Channel>, Int32)] = try await onLoop { loop in
                 try (0..<5000).map { _ in
                     var pair: [Int32] = [0, 0]
-                    guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue), 0, &pair) == 0 else {
+                    guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue), 0, &pair) == 0
+                    else {
                         throw SystemError("socketpair")
                     }
                     let channel = Channel(loop, pair[0])

@@ -14,7 +14,13 @@ struct ConnectTests {
         nonisolated init() {}
 
         func open(_ loop: EventLoop, host: String) throws -> UInt16 {
-            let listener = try Listener(loop, host: host, port: 0, accepted: { self.accepted.append($0) }, exhausted: { _ in self.exhausted += 1 })
+            let listener = try Listener(
+                loop,
+                host: host,
+                port: 0,
+                accepted: { self.accepted.append($0) },
+                exhausted: { _ in self.exhausted += 1 }
+            )
             self.listener = listener
             return listener.port
         }
@@ -25,7 +31,8 @@ struct ConnectTests {
         }
     }
 
-    private func dial(_ host: String, _ port: UInt16, timeoutMs: Int = 5000) async throws -> Result<Int32, SystemError> {
+    private func dial(_ host: String, _ port: UInt16, timeoutMs: Int = 5000) async throws -> Result<Int32, SystemError>
+    {
         let keeper = await Held<Dialer?>(nil)
         return try await answer("the dialer") { loop, done in
             keeper.value = Dialer(loop, for: keeper, host: host, port: port, timeoutMs: timeoutMs) { keeper, result in
@@ -50,7 +57,10 @@ struct ConnectTests {
         let descriptor = try await dial("127.0.0.1", try await onLoop { try door.open($0, host: "127.0.0.1") }).get()
         try await until("the accepted socket") { door.accepted.count == 1 }
         let accepted = await door.accepted[0], tcp = Int32(IPPROTO_TCP)
-        let options = [(tcp, TCP_NODELAY), (SOL_SOCKET, SO_KEEPALIVE), (tcp, TCP_KEEPIDLE), (tcp, TCP_KEEPINTVL), (tcp, TCP_KEEPCNT)]
+        let options = [
+            (tcp, TCP_NODELAY), (SOL_SOCKET, SO_KEEPALIVE), (tcp, TCP_KEEPIDLE), (tcp, TCP_KEEPINTVL),
+            (tcp, TCP_KEEPCNT),
+        ]
         let values = options.map { level, name in
             var value: Int32 = -1, size = socklen_t(MemoryLayout<Int32>.size)
             getsockopt(accepted, level, name, &value, &size)
@@ -70,7 +80,9 @@ struct ConnectTests {
     }
 
     @Test func `a name that is none says so`() async throws {
-        guard case .failure(let error) = try await dial("no such host", 1) else { return #expect(Bool(false), "it connected") }
+        guard case .failure(let error) = try await dial("no such host", 1) else {
+            return #expect(Bool(false), "it connected")
+        }
         #expect(error.systemCall == "cannot resolve no such host")
     }
 
@@ -104,10 +116,13 @@ struct ConnectTests {
         try await onLoop { loop in
             for _ in 0..<20 {
                 let owner = Owner()
-                _ = Dialer(loop, for: owner, host: "127.0.0.1", port: listener.port, timeoutMs: 5000) { _, _ in Issue.record("it was told") }
+                _ = Dialer(loop, for: owner, host: "127.0.0.1", port: listener.port, timeoutMs: 5000) { _, _ in
+                    Issue.record("it was told")
+                }
             }
         }
-        // Each is dialled all the same, or was given up before: one that is told shows that those before it are through.
+        // Each is dialled all the same, or was given up before: one that is told shows that those before it are
+        // through.
         let last = try await dial("127.0.0.1", listener.port).get()
         close(last)
         try await until("all are closed") { ProcessFacts.openDescriptors == before }
@@ -120,7 +135,9 @@ struct ConnectTests {
         let before = ProcessFacts.openDescriptors
         let _: Bool = try await answer { loop, done in
             let owner = Owner()
-            let dialer = Dialer(loop, for: owner, host: "127.0.0.1", port: full.port, timeoutMs: 50) { _, _ in Issue.record("it was told") }
+            let dialer = Dialer(loop, for: owner, host: "127.0.0.1", port: full.port, timeoutMs: 50) { _, _ in
+                Issue.record("it was told")
+            }
             if cancelMs == 0 { dialer.cancel() } else { loop.after(milliseconds: cancelMs) { dialer.cancel() } }
             loop.after(milliseconds: 100) { withExtendedLifetime(owner) { done(true) } }
         }
@@ -132,7 +149,9 @@ struct ConnectTests {
         let taken = try plainListener(backlog: 1)
         let before = ProcessFacts.openDescriptors
         let error = await #expect(throws: SystemError.self) {
-            try await onLoop { _ = try Listener($0, host: "127.0.0.1", port: taken.port, accepted: { _ in }, exhausted: { _ in }) }
+            try await onLoop {
+                _ = try Listener($0, host: "127.0.0.1", port: taken.port, accepted: { _ in }, exhausted: { _ in })
+            }
         }
         #expect(error?.description == "bind: Address already in use")
         #expect(ProcessFacts.openDescriptors == before)

@@ -16,7 +16,11 @@ struct HandshakeTests {
         let peerCommonName: String? = nil
         let localCertificateHash: [UInt8]? = nil
 
-        func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+        func decrypt(
+            _ bytes: UnsafeRawBufferPointer,
+            into room: UnsafeMutableRawBufferPointer,
+            answering wire: inout [UInt8]
+        ) throws(TransportError)
             -> DecryptedBytes
         {
             if !isHandshakeComplete {
@@ -34,7 +38,9 @@ struct HandshakeTests {
         func appendCloseNotify(into wire: inout [UInt8]) {}
     }
 
-    @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`() async throws {
+    @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`()
+        async throws
+    {
         let (wire, slow) = (try await Wire.open(), Slow())
         try await onLoop { _ in wire.channel.acceptTLS(by: slow, [1]) }
         #expect(await offThread { slow.began.wait(timeout: .now() + 10) == .success })

@@ -28,8 +28,12 @@ struct HostAddressesTests {
         }
     }
 
-    private func resolve(_ addresses: HostAddresses, _ host: String, _ policy: HostAddresses.Policy = .lookUpFirst) async throws -> [String]? {
-        try await answer("the addresses") { loop, done in addresses.resolve(host, policy, on: loop) { done(try? $0.get()) } }
+    private func resolve(_ addresses: HostAddresses, _ host: String, _ policy: HostAddresses.Policy = .lookUpFirst)
+        async throws -> [String]?
+    {
+        try await answer("the addresses") { loop, done in
+            addresses.resolve(host, policy, on: loop) { done(try? $0.get()) }
+        }
     }
 
     @Test func `the last address is used while one slow lookup runs, and its answer afterwards`() async throws {

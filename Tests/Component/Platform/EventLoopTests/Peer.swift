@@ -62,7 +62,8 @@ struct Wire: Sendable {
         await offThread { [peer] in
             var all: [UInt8] = []
             var chunk = [UInt8](repeating: 0, count: 50_000)
-            while all.count < bytes, case let count = read(peer, &chunk, min(chunk.count, bytes - all.count)), count > 0 { all += chunk[..<count] }
+            while all.count < bytes, case let count = read(peer, &chunk, min(chunk.count, bytes - all.count)), count > 0
+            { all += chunk[..<count] }
             return all
         }
     }
@@ -72,7 +73,9 @@ struct Wire: Sendable {
         await offThread { [peer] in
             var done = 0
             while done < bytes.count {
-                let count = bytes.withUnsafeBytes { Glibc.send(peer, $0.baseAddress.map { $0 + done }, bytes.count - done, Int32(MSG_NOSIGNAL)) }
+                let count = bytes.withUnsafeBytes {
+                    Glibc.send(peer, $0.baseAddress.map { $0 + done }, bytes.count - done, Int32(MSG_NOSIGNAL))
+                }
                 guard count > 0 else { return }
                 done += count
             }
@@ -92,11 +95,14 @@ func offThread<T: Sendable>(_ body: @escaping @Sendable () -> T) async -> T {
         var thread = pthread_t()
         let box = Unmanaged.passRetained(Job { continuation.resume(returning: body()) })
         pthread_create(
-            &thread, nil,
+            &thread,
+            nil,
             { job in
                 if let job { Unmanaged<Job>.fromOpaque(job).takeRetainedValue().run() }
                 return nil
-            }, box.toOpaque())
+            },
+            box.toOpaque()
+        )
         pthread_detach(thread)
     }
 }
@@ -126,7 +132,8 @@ func plainListener(backlog: Int32) throws -> (descriptor: Int32, port: UInt16) {
     var size = socklen_t(MemoryLayout<sockaddr_in>.size)
     let failed = withUnsafeMutablePointer(to: &address) {
         $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-            bind(descriptor, $0, size) != 0 || listen(descriptor, backlog) != 0 || getsockname(descriptor, $0, &size) != 0
+            bind(descriptor, $0, size) != 0 || listen(descriptor, backlog) != 0
+                || getsockname(descriptor, $0, &size) != 0
         }
     }
     if failed { throw SystemError("listen") }
@@ -138,7 +145,9 @@ func plainListener(backlog: Int32) throws -> (descriptor: Int32, port: UInt16) {
 func plainConnect(_ descriptor: Int32, port: UInt16) -> Int32 {
     var address = loopbackAddress(port: port)
     return withUnsafePointer(to: &address) {
-        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
+        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+            connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
+        }
     }
 }
 

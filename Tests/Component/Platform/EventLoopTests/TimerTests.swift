@@ -41,7 +41,9 @@ struct TimerTests {
 
     @Test func `timers of different deadlines keep their order, however they were set`() async throws {
         let log = Log()
-        try await onLoop { loop in for wait in [40, 10, 30, 0, 20] { loop.after(milliseconds: wait) { log.fired.append(wait) } } }
+        try await onLoop { loop in
+            for wait in [40, 10, 30, 0, 20] { loop.after(milliseconds: wait) { log.fired.append(wait) } }
+        }
         try await until("five timers") { log.fired.count == 5 }
         #expect(await log.fired == [0, 10, 20, 30, 40])
     }
@@ -49,7 +51,9 @@ struct TimerTests {
     @Test func `a cancelled timer does not fire`() async throws {
         let log = Log()
         try await onLoop { loop in
-            let timers = (0..<10_000).map { number in loop.after(milliseconds: 5 + number % 20) { log.fired.append(number) } }
+            let timers = (0..<10_000).map { number in
+                loop.after(milliseconds: 5 + number % 20) { log.fired.append(number) }
+            }
             for (number, timer) in timers.enumerated() where number % 10 != 0 { loop.cancel(timer) }
             for timer in timers.prefix(3) { loop.cancel(timer) }
             loop.cancel(nil)

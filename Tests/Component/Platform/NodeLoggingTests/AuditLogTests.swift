@@ -6,7 +6,9 @@ import Testing
 @Suite struct AuditLogTests {
     private let folder = FileManager.default.temporaryDirectory.appending(path: "audit-\(UUID())").path
 
-    private func text(_ name: String) throws -> String { try String(contentsOfFile: "\(folder)/\(name)", encoding: .utf8) }
+    private func text(_ name: String) throws -> String {
+        try String(contentsOfFile: "\(folder)/\(name)", encoding: .utf8)
+    }
 
     private func withFolder(_ body: (String) throws -> Void) throws {
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
@@ -40,7 +42,10 @@ import Testing
             for number in 0..<400 { log.addEvent("login \(number) failed", [], isUnprivileged: true) }
             log.flush(milliseconds: 10_000)
             #expect(try text("audit.log").contains("switchover") && text("audit.log").contains("login 0 failed"))
-            #expect(try text("audit.log.overflow").contains("login 399 failed") && text("audit.log.overflow").utf8.count <= 5000)
+            #expect(
+                try text("audit.log.overflow").contains("login 399 failed")
+                    && text("audit.log.overflow").utf8.count <= 5000
+            )
             #expect(log.recentEvents.first?.name == "switchover" && log.recentEvents.last?.name == "login 399 failed")
         }
     }

@@ -3,12 +3,15 @@ import Testing
 @testable import NodeLogging
 
 @Suite struct LogRepeatsTests {
-    /// What is written of a line that comes every `periodMs`, as time and count, where the log looks once a second what is due.
+    /// What is written of a line that comes every `periodMs`, as time and count, where the log looks once a second what
+    /// is due.
     private func written(every periodMs: Int, for durationMs: Int) -> [(ms: Int, count: Int)] {
         var repeats = LogRateLimiter<Int>()
         var written: [(Int, Int)] = []
         for now in stride(from: 0, through: durationMs, by: 50) {
-            if now % periodMs == 0, let count = repeats.recordOccurrence("a", now, nowMs: now) { written.append((now, count)) }
+            if now % periodMs == 0, let count = repeats.recordOccurrence("a", now, nowMs: now) {
+                written.append((now, count))
+            }
             if now % 1000 == 0 { written += repeats.popDueSummaries(nowMs: now).map { (now, $0.count) } }
         }
         return written

@@ -56,7 +56,10 @@ import Testing
         let kept = lines.prefix { !$0.contains("were dropped") }
         #expect(kept.map(String.init) == (0..<kept.count).map { line($0) })
         #expect(
-            lines.dropFirst(kept.count).map(String.init) == ["\(count - kept.count) log lines were dropped: standard error was not read", "the last"])
+            lines.dropFirst(kept.count).map(String.init) == [
+                "\(count - kept.count) log lines were dropped: standard error was not read", "the last",
+            ]
+        )
         pipe.close()
     }
 

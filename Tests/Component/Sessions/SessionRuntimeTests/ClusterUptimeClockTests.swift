@@ -14,12 +14,17 @@ import Testing
         }
     }
 
-    @Test func `what a master writes keeps its promised time of running, over restarts and over masters whose clocks differ by days`() {
+    @Test
+    func
+        `what a master writes keeps its promised time of running, over restarts and over masters whose clocks differ by days`()
+    {
         let keepMs: UInt64 = 10_000
         var written: UInt64?
         var runMs = 0
         // Each life: the wall clock that it finds, how long it runs.
-        let lives: [(UInt64, Int)] = [(1_000_000_000, 3000), (1_000_000_000 + Self.dayMs, 3000), (1_000_000_000 - Self.dayMs, 3000), (7, 3000)]
+        let lives: [(UInt64, Int)] = [
+            (1_000_000_000, 3000), (1_000_000_000 + Self.dayMs, 3000), (1_000_000_000 - Self.dayMs, 3000), (7, 3000),
+        ]
         var first: UInt64?
         for (wallMs, lifeMs) in lives {
             let time = ClusterUptimeClock(after: written, wallMs: wallMs, nowMs: 500)
@@ -34,7 +39,9 @@ import Testing
     }
 
     @Test func `a young cluster's horizon is its beginning`() {
-        #expect(ClusterUptimeClock(after: nil, wallMs: 500, nowMs: 0).expiryCutoffMs(keepMs: Self.dayMs, nowMs: 100) == 0)
+        #expect(
+            ClusterUptimeClock(after: nil, wallMs: 500, nowMs: 0).expiryCutoffMs(keepMs: Self.dayMs, nowMs: 100) == 0
+        )
         #expect(ClusterUptimeClock(after: nil, wallMs: 500, nowMs: 0).uptimeMs(nowMs: 100) == 600)
     }
 }

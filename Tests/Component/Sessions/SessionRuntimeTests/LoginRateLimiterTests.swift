@@ -12,7 +12,9 @@ import Testing
         func came(_ login: UInt64, from host: PeerHost, hasFailed: Bool = false, nowMs: Int) -> [UInt64] {
             limit.enqueue(login, from: host, hasFailed: hasFailed, nowMs: nowMs)
         }
-        func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int { limit.recordResult(from: host, isWrong: isWrong, nowMs: nowMs) }
+        func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int {
+            limit.recordResult(from: host, isWrong: isWrong, nowMs: nowMs)
+        }
         func ticked(nowMs: Int) -> [UInt64] { limit.admitWaitingLogins(nowMs: nowMs) }
         func left(_ login: UInt64, from host: PeerHost) { limit.cancelWaitingLogin(login, from: host) }
         func suspects(nowMs: Int) -> [Int] { limit.guessingAddresses(nowMs: nowMs).map(\.wrong) }

@@ -14,7 +14,12 @@ import Testing
         var texts = ClassificationCache()
         let kind = try texts.classification(Array(sql.utf8), mode: .standard, prepared: PreparedStatements()).get()
         guard watch.mayConcern(kind),
-            let (use, keeper) = watch.use(by: Statement(Array(sql.utf8), kind), beganNs: beganNs, LocalState(), mode: .standard)
+            let (use, keeper) = watch.use(
+                by: Statement(Array(sql.utf8), kind),
+                beganNs: beganNs,
+                LocalState(),
+                mode: .standard
+            )
         else { return nil }
         let (outcomes, continuation) = AsyncStream.makeStream(of: SequenceWatch.Outcome.self)
         await keeper(use) { continuation.yield($0) }
@@ -30,7 +35,8 @@ import Testing
             """
             CREATE OR REPLACE DATABASE d; CREATE SEQUENCE d.s; CREATE TABLE d.t (i INT DEFAULT NEXTVAL(d.s));
             CREATE FUNCTION d.f() RETURNS INT RETURN NEXTVAL(d.s)
-            """)
+            """
+        )
         let watch = SequenceWatch(try await server.readSchema().shared)
         watch.publish { $1(.failed(reason: "stopped")) }
         // The node becomes a slave, and then master again.
@@ -48,7 +54,10 @@ import Testing
         watch.publish { $1(.failed(reason: "reached")) }
         var texts = ClassificationCache()
         let sql = Array("DROP TABLE t".utf8)
-        let statement = Statement(sql, try texts.classification(sql, mode: .standard, prepared: PreparedStatements()).get())
+        let statement = Statement(
+            sql,
+            try texts.classification(sql, mode: .standard, prepared: PreparedStatements()).get()
+        )
         for _ in 0..<300_000 { _ = watch.use(by: statement, beganNs: 0, LocalState(), mode: .standard) }
         #expect(try await keeper(of: "CREATE SEQUENCE d.s", beganNs: 0, watch) == "reached")
     }

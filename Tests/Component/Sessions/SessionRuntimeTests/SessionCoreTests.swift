@@ -21,12 +21,16 @@ import TextProtocol
     private func statement(_ text: String) -> ClientRequest { .sql(Array(text.utf8)) }
 
     /// Sends a request and waits for its reply.
-    private func ask(_ client: MemoryClient, _ text: String) async throws -> MemoryClient.Reply { try await ask(client, statement(text)) }
+    private func ask(_ client: MemoryClient, _ text: String) async throws -> MemoryClient.Reply {
+        try await ask(client, statement(text))
+    }
 
     private func ask(_ client: MemoryClient, _ request: ClientRequest) async throws -> MemoryClient.Reply {
         let before = client.replies.count
         try await onLoop { _ in client.send(request) }
-        return try await until("the reply to \(request)") { client.replies.count > before ? client.replies[before] : nil }
+        return try await until("the reply to \(request)") {
+            client.replies.count > before ? client.replies[before] : nil
+        }
     }
 
     /// Gives it a node, and ends that.
@@ -37,7 +41,9 @@ import TextProtocol
     }
 
     /// A slave's node, and the master's that it forwards to: both on one database.
-    private func withBoth(_ body: (_ master: TestNode, _ slave: TestNode, MemoryClient) async throws -> Void) async throws {
+    private func withBoth(_ body: (_ master: TestNode, _ slave: TestNode, MemoryClient) async throws -> Void)
+        async throws
+    {
         try await with(.master) { master, _ in
             let address = try master.listen()
             try await with(.slave) { slave, client in
@@ -51,12 +57,18 @@ import TextProtocol
 
     @Test func `results keep their columns, flags and words, here and from the master`() async throws {
         try await server.sql(
-            "CREATE OR REPLACE TABLE test.kept (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20) CHARACTER SET latin1, price DECIMAL(9,2))")
+            """
+            CREATE OR REPLACE TABLE test.kept (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(20) CHARACTER SET \
+            latin1, price DECIMAL(9,2))
+            """
+        )
         try await withBoth { master, _, forwarded in
             for client in [master.connect(), forwarded] {
                 let insert = try await ask(client, "INSERT INTO test.kept (name, price) VALUES ('é', 1.50), (NULL, 2)")
                 #expect(insert.error == nil && insert.end.affectedRows == 2 && insert.end.insertID > 0)
-                #expect(String(decoding: insert.end.infoMessage, as: UTF8.self) == "Records: 2  Duplicates: 0  Warnings: 0")
+                #expect(
+                    String(decoding: insert.end.infoMessage, as: UTF8.self) == "Records: 2  Duplicates: 0  Warnings: 0"
+                )
                 let begin = try await ask(client, "BEGIN")
                 #expect(begin.end.status?.contains(.inTransaction) == true)
                 let read = try await ask(client, "SELECT name, price FROM test.kept ORDER BY id DESC LIMIT 2")
@@ -73,12 +85,17 @@ import TextProtocol
         try await withBoth { master, _, forwarded in
             for client in [master.connect(), forwarded] {
                 client.rowsMax = 10
-                try await onLoop { _ in client.send(statement("BEGIN"), statement("SELECT seq, REPEAT('x', 1000) FROM test.seq_1_to_20000")) }
+                try await onLoop { _ in
+                    client.send(statement("BEGIN"), statement("SELECT seq, REPEAT('x', 1000) FROM test.seq_1_to_20000"))
+                }
                 try await until("the pause") { client.isFull }
                 #expect(try await ask(master.connect(), "SELECT 1").rows == [["1"]])
                 #expect(client.replies.count == 1)
                 try await onLoop { _ in client.read() }
-                #expect(try await until("the rows") { client.replies.count == 2 ? client.replies[1].rows.count : nil } == 20000)
+                #expect(
+                    try await until("the rows") { client.replies.count == 2 ? client.replies[1].rows.count : nil }
+                        == 20000
+                )
                 client.leave()
             }
         }
@@ -90,7 +107,10 @@ import TextProtocol
             try await onLoop { _ in for request in requests { client.send(request) } }
             try await until("all replies") { client.replies.count == 200 }
             for (number, reply) in client.replies.enumerated() {
-                #expect(number % 7 == 3 ? reply.fields.first == .bareKey("pong") : reply.rows == [["\(number)"]], "\(number)")
+                #expect(
+                    number % 7 == 3 ? reply.fields.first == .bareKey("pong") : reply.rows == [["\(number)"]],
+                    "\(number)"
+                )
             }
         }
     }
@@ -101,7 +121,8 @@ import TextProtocol
         try await server.sql("CREATE OR REPLACE TABLE test.routed (a INT)")
         try await withBoth { master, slave, client in
             for (text, code) in [
-                ("DROP TABLE test.routed", "DROP-REFUSED"), ("CREATE DATABASE x", "DATABASE-REFUSED"), ("CREATE USER u", "ADMIN-REFUSED"),
+                ("DROP TABLE test.routed", "DROP-REFUSED"), ("CREATE DATABASE x", "DATABASE-REFUSED"),
+                ("CREATE USER u", "ADMIN-REFUSED"),
             ] {
                 #expect(try await ask(client, text).code == code, "\(text)")
             }
@@ -125,16 +146,25 @@ import TextProtocol
                 node.change { ($0.statementRole, $0.roleChangeCount) = (.master, 1) }
                 node.service.use(
                     ClientDatabase(
-                        target: target, defaults: node.service.environment.defaults, administratorAccount: TestServer.account,
-                        grantingAccount: TestServer.account))
+                        target: target,
+                        defaults: node.service.environment.defaults,
+                        administratorAccount: TestServer.account,
+                        grantingAccount: TestServer.account
+                    )
+                )
                 node.service.masterChanged()
             }
-            #expect(try await until("the write") { client.replies.count == 2 ? client.replies[1].end.affectedRows : nil } == 1)
+            #expect(
+                try await until("the write") { client.replies.count == 2 ? client.replies[1].end.affectedRows : nil }
+                    == 1
+            )
             #expect(try await server.sql("SELECT GROUP_CONCAT(a) FROM test.waited").firstField == "1")
         }
     }
 
-    @Test func `writes wait while the master is changed, and are refused where they would only wait for others`() async throws {
+    @Test func `writes wait while the master is changed, and are refused where they would only wait for others`()
+        async throws
+    {
         try await server.sql("CREATE OR REPLACE TABLE test.held (a INT)")
         try await with(.master) { node, client async throws in
             node.change { $0.delaysWrites = true }
@@ -149,15 +179,22 @@ import TextProtocol
 
     // MARK: Losses
 
-    @Test func `an acknowledgement that is lost on its way is told as not known, and what belongs to it is not run`() async throws {
+    @Test func `an acknowledgement that is lost on its way is told as not known, and what belongs to it is not run`()
+        async throws
+    {
         try await server.sql("CREATE OR REPLACE TABLE test.unsure (a INT)")
         try await withBoth { master, _, client in
             #expect(try await ask(client, "BEGIN").error == nil)
             try await onLoop { _ in
-                client.send(statement("INSERT INTO test.unsure SELECT SLEEP(30)"), statement("INSERT INTO test.unsure VALUES (2)"))
+                client.send(
+                    statement("INSERT INTO test.unsure SELECT SLEEP(30)"),
+                    statement("INSERT INTO test.unsure VALUES (2)")
+                )
             }
             try await until("the statement") {
-                master.service.sessions.values.contains { $0.sessionRow.databaseConnectionID != nil && $0.sessionRow.state == .running }
+                master.service.sessions.values.contains {
+                    $0.sessionRow.databaseConnectionID != nil && $0.sessionRow.state == .running
+                }
             }
             try await onLoop { _ in for session in Array(master.service.sessions.values) { session.client?.close() } }
             try await until("both replies") { client.replies.count == 3 }
@@ -170,7 +207,9 @@ import TextProtocol
 
     // MARK: Promises
 
-    @Test func `a linearizable read asks once for all that came by then, and runs only where that is applied`() async throws {
+    @Test func `a linearizable read asks once for all that came by then, and runs only where that is applied`()
+        async throws
+    {
         try await with(.master) { node, client in
             #expect(try await ask(client, .command(.consistency(.linearizable))).error == nil)
             try await onLoop { _ in client.send(statement("SELECT 1"), statement("SELECT 2"), statement("SELECT 3")) }

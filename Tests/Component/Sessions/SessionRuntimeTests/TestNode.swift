@@ -25,7 +25,13 @@ import TextProtocol
     private let loop: EventLoop
     private(set) lazy var service = ClientService(
         SessionEnvironment(
-            loop, common, HostServices(host: self, delegate: self, logins: self, admin: self), facts, log: NodeLog(level: .critical, json: false)))
+            loop,
+            common,
+            HostServices(host: self, delegate: self, logins: self, admin: self),
+            facts,
+            log: NodeLog(level: .critical, json: false)
+        )
+    )
     let common: SharedClientState
     private let schema: SchemaReader
     private var listener: Listener?
@@ -34,7 +40,9 @@ import TextProtocol
     private(set) var confirmations = 0
 
     /// It serves clients at once.
-    static func start(_ role: Role, on server: TestServer, _ change: (inout NodeSettings) -> Void = { _ in }) async throws -> TestNode {
+    static func start(_ role: Role, on server: TestServer, _ change: (inout NodeSettings) -> Void = { _ in })
+        async throws -> TestNode
+    {
         let found: Result<SmallResult, DatabaseError> = try await answer { loop, done in
             MariaDBConnection.open(loop, server.target()) { opened in
                 guard case .success(let connection) = opened else { return done(.failure(.closed)) }
@@ -54,7 +62,13 @@ import TextProtocol
         var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0)])
         if role == .slave { target.setupStatements.append("SET SESSION TRANSACTION READ ONLY") }
         node.service.use(
-            ClientDatabase(target: target, defaults: defaults, administratorAccount: TestServer.account, grantingAccount: TestServer.account))
+            ClientDatabase(
+                target: target,
+                defaults: defaults,
+                administratorAccount: TestServer.account,
+                grantingAccount: TestServer.account
+            )
+        )
         node.service.environment.administratorConnection.setTarget(server.target())
         return node
     }
@@ -63,8 +77,15 @@ import TextProtocol
         self.loop = loop
         self.schema = schema
         facts = NodeFacts(settings, id: .unassigned, uuid: "0123456789", address: "127.0.0.1:1")
-        (facts.statementRole, facts.reportedRole, facts.hasServedClients, facts.isDatabaseUp) = (role, role == .master ? .master : .slave, true, true)
-        common = SharedClientState(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20, schema: schema.shared)
+        (facts.statementRole, facts.reportedRole, facts.hasServedClients, facts.isDatabaseUp) = (
+            role, role == .master ? .master : .slave, true, true
+        )
+        common = SharedClientState(
+            AppliedPosition(),
+            connectionsMax: settings.pool.connectionsMax,
+            outputBytes: 1 << 20,
+            schema: schema.shared
+        )
     }
 
     /// The node is another from now on.
@@ -109,7 +130,11 @@ import TextProtocol
     func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(nil) }
     func retainedEvents(after position: Position) -> RetainedEvents? { nil }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
-    func serverStateChanged(_ assignments: [GlobalAssignment], by author: String, _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) {
+    func serverStateChanged(
+        _ assignments: [GlobalAssignment],
+        by author: String,
+        _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
+    ) {
         done(nil)
     }
     var notReady: ReplyError? { facts.notReadyError }
@@ -119,19 +144,34 @@ import TextProtocol
     }
     func wasRolledBack(_ position: Position) -> Bool { false }
     var stalenessMs: Int? { nil }
-    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { done(.unknown) }
+    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
+        done(.unknown)
+    }
 
-    func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping LoginService.Done) {
+    func logIn(
+        _ session: UInt64,
+        as account: DatabaseAccount,
+        from host: PeerHost,
+        hasFailed: Bool,
+        done: @escaping LoginService.Done
+    ) {
         done(.success(nil))
     }
-    func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void) { mayBegin() }
+    func awaitLoginTurn(
+        _ session: UInt64,
+        from host: PeerHost,
+        hasFailed: Bool,
+        mayBegin: @escaping @LoopActor () -> Void
+    ) { mayBegin() }
     func checkPrivileges(done: @escaping @LoopActor () -> Void) { done() }
     func cachedLoginUsed(from host: PeerHost) {}
     func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void) { done() }
     func cancelLogin(_ session: UInt64) {}
     func query(_ sql: String, as account: DatabaseAccount?, done: @escaping LoginService.Done) { done(.success(nil)) }
 
-    func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping AdminHandler.Done) { done(.success(.status([]))) }
+    func perform(_ command: AdminCommand, for sender: AdminSender, done: @escaping AdminHandler.Done) {
+        done(.success(.status([])))
+    }
     func cancel(client: UInt64) {}
 
     func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }

@@ -62,7 +62,12 @@ struct BinlogImportTests {
             for _ in 1...5 { try await server.sql("INSERT INTO test.t (a) VALUES ('y'); DELETE FROM test.t LIMIT 1") }
             try await server.sql("FLUSH BINARY LOGS")
             // More than a chunk, in one event.
-            try await server.sql("INSERT INTO test.t (a) VALUES (REPEAT('z', 3000000)); CREATE TABLE test.u (a INT); INSERT INTO test.u VALUES (1)")
+            try await server.sql(
+                """
+                INSERT INTO test.t (a) VALUES (REPEAT('z', 3000000)); CREATE TABLE test.u (a INT); INSERT INTO test.u \
+                VALUES (1)
+                """
+            )
             // A kill leaves the files as they are while it stands still; it would begin a new one when it comes back.
             kill(server.pid, SIGSTOP)
             #expect(ProcessFacts.shell("cp '\(server.dataDirectory)'/binlog.* '\(database)/'").code == 0)
@@ -72,7 +77,10 @@ struct BinlogImportTests {
         let (files, outcome) = try run()
         #expect(expected.gtids.count >= 3)
         #expect(try imported(files) == expected.gtids)
-        #expect(outcome.transactionCount == expected.gtids.count && outcome.end == Position(expected.gtids.last) && outcome.eventBytes > 3_000_000)
+        #expect(
+            outcome.transactionCount == expected.gtids.count && outcome.end == Position(expected.gtids.last)
+                && outcome.eventBytes > 3_000_000
+        )
         let before = try Made.gtids(Array(expected.paths[..<expected.first])).last
         #expect(outcome.start == Position(before) && files.index.startsAfter == outcome.start)
         #expect(files.history.gtidState == expected.gtids.suffix(1))
@@ -97,8 +105,13 @@ struct BinlogImportTests {
     // MARK: Files made by hand
 
     private func event(_ type: EventType, _ body: [UInt8]) -> [UInt8] {
-        func little(_ value: some FixedWidthInteger) -> [UInt8] { withUnsafeBytes(of: value.littleEndian) { Array($0) } }
-        let event = [0, 0, 0, 0, type.rawValue] + little(UInt32(1)) + little(UInt32(23 + body.count)) + little(UInt32(0)) + [0, 0] + body
+        func little(_ value: some FixedWidthInteger) -> [UInt8] {
+            withUnsafeBytes(of: value.littleEndian) { Array($0) }
+        }
+        let event =
+            [0, 0, 0, 0, type.rawValue] + little(UInt32(1)) + little(UInt32(23 + body.count)) + little(UInt32(0)) + [
+                0, 0,
+            ] + body
         return event + little(event.withUnsafeBytes { Digests.crc32(0, $0) })
     }
 
@@ -112,10 +125,15 @@ struct BinlogImportTests {
         var head = format.bytesForNewReplica
         if inUse { head[17] |= 1 }
         let list = ArtificialEvent.gtidList(state.compactMap { GTID($0) }, serverID: 1, checksum: Digests.crc32)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + head + list + events.flatMap { $0 }, to: "\(database)/binlog.00000\(number)")
+        File.write(
+            [0xfe, 0x62, 0x69, 0x6e] + head + list + events.flatMap { $0 },
+            to: "\(database)/binlog.00000\(number)"
+        )
     }
 
-    private func list(_ lines: String...) { File.write(Array((lines.joined(separator: "\n") + "\n").utf8), to: database + "/binlog.index") }
+    private func list(_ lines: String...) {
+        File.write(Array((lines.joined(separator: "\n") + "\n").utf8), to: database + "/binlog.index")
+    }
 
     private func bytes(_ range: Range<Int>) -> [[UInt8]] { made[range].map(\.bytes) }
 
@@ -125,7 +143,10 @@ struct BinlogImportTests {
         write(3, after: ["0-1-3", "0-258-5"], bytes(5..<8))
         list("./binlog.000001", "./binlog.000002", "\(database)/binlog.000003")
         let (files, outcome) = try run()
-        #expect(outcome.start == Position(GTID("0-1-3")) && outcome.end == Position(made[7].gtid) && outcome.transactionCount == 5)
+        #expect(
+            outcome.start == Position(GTID("0-1-3")) && outcome.end == Position(made[7].gtid)
+                && outcome.transactionCount == 5
+        )
         #expect(outcome.eventBytes == bytes(3..<8).joined().count)
         #expect(try imported(files) == made[3...].map(\.gtid))
         #expect(files.history.gtidState == ["0-1-3", "0-258-5", "0-769-6", "0-1027-8"].compactMap { GTID($0) })
@@ -152,7 +173,11 @@ struct BinlogImportTests {
     @Test func `a transaction that broke off in the middle is dropped`() throws {
         let broken = Array(made[3].bytes[..<42])
         write(1, after: [], inUse: true, bytes(0..<3) + [broken, Array(made[3].bytes[42..<60])])
-        write(2, after: ["0-1-3"], [checkpoint(1), broken, event(.stop, [])] + bytes(3..<4) + [Array(made[4].bytes[..<42])])
+        write(
+            2,
+            after: ["0-1-3"],
+            [checkpoint(1), broken, event(.stop, [])] + bytes(3..<4) + [Array(made[4].bytes[..<42])]
+        )
         write(3, after: ["0-1-3", "0-258-4"], [checkpoint(1)] + bytes(4..<8) + [Array(repeating: 0, count: 50)])
         list("./binlog.000001", "./binlog.000002", "./binlog.000003")
         let (files, outcome) = try run()
@@ -170,7 +195,10 @@ struct BinlogImportTests {
         for count in stride(from: 0, to: whole.count, by: 7) {
             File.write(whole[..<count], to: database + "/binlog.000002")
             let missing = whole.count - count
-            #expect(try run().outcome.transactionCount == 3 + (missing == 0 ? 2 : missing <= lengths[1] ? 1 : 0), "\(count) of \(whole.count)")
+            #expect(
+                try run().outcome.transactionCount == 3 + (missing == 0 ? 2 : missing <= lengths[1] ? 1 : 0),
+                "\(count) of \(whole.count)"
+            )
         }
     }
 
@@ -198,23 +226,38 @@ struct BinlogImportTests {
     @Test func `what can't be imported is refused in words`() throws {
         #expect(throws: JournalProblem.self) { try run() }
         list("")
-        #expect(#expect(throws: JournalProblem.self) { try run() }?.description.hasPrefix("\(database) holds no binlog") == true)
+        #expect(
+            #expect(throws: JournalProblem.self) { try run() }?.description.hasPrefix("\(database) holds no binlog")
+                == true
+        )
         list("./binlog.000002")
         write(2, after: ["0-1-3"], [checkpoint(1)])
         let missing = #expect(throws: JournalProblem.self) { try run() }
-        #expect(missing?.description.hasSuffix("recovery begins at binlog.000001, which binlog.index does not name") == true)
+        #expect(
+            missing?.description.hasSuffix("recovery begins at binlog.000001, which binlog.index does not name") == true
+        )
         write(2, after: ["0-1-3"], [checkpoint(2), made[1].bytes])
         let backwards = #expect(throws: JournalProblem.self) { try run() }
         #expect(backwards?.description.hasSuffix("came after 0-1-3: the binlog goes backwards") == true)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + made[1].bytes, to: database + "/binlog.000002")
-        #expect(#expect(throws: JournalProblem.self) { try run() }?.description.contains("has no GTID list in its header") == true)
+        File.write(
+            [0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + made[1].bytes,
+            to: database + "/binlog.000002"
+        )
+        #expect(
+            #expect(throws: JournalProblem.self) { try run() }?.description.contains("has no GTID list in its header")
+                == true
+        )
     }
 
     @Test func `a full journal's disk leaves what can be done again`() throws {
         write(1, after: [], [checkpoint(1)] + bytes(0..<8))
         list("./binlog.000001")
         let files = try open()
-        #expect(try withFileSizeLimit(400) { #expect(throws: JournalProblem.self) { try BinlogImport.run(from: database, into: files) } } != nil)
+        #expect(
+            try withFileSizeLimit(400) {
+                #expect(throws: JournalProblem.self) { try BinlogImport.run(from: database, into: files) }
+            } != nil
+        )
         #expect(try BinlogImport.run(from: database, into: files).transactionCount == 8)
         #expect(try open().state == files.state)
     }

@@ -47,13 +47,21 @@ struct BinlogTailTests {
 
         init(_ path: String) { descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND, 0o600) }
         deinit { Glibc.close(descriptor) }
-        func append(_ bytes: some Collection<UInt8>) { #expect(write(descriptor, Array(bytes), bytes.count) == bytes.count) }
+        func append(_ bytes: some Collection<UInt8>) {
+            #expect(write(descriptor, Array(bytes), bytes.count) == bytes.count)
+        }
     }
 
     private static let head = 256
 
     private func group(_ sequence: UInt64) throws -> [UInt8] {
-        try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: 257, sequence: sequence), timestamp: 1, checksum: Digests.crc32))
+        try #require(
+            EpochMarker.encodeTransaction(
+                GTID(domain: 0, server: 257, sequence: sequence),
+                timestamp: 1,
+                checksum: Digests.crc32
+            )
+        )
     }
 
     private func withTail(_ body: (Reader, TestDirectory, File) async throws -> Void) async throws {

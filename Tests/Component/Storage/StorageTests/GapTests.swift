@@ -50,7 +50,12 @@ import Testing
             let reader = JournalReader(directory: folder.path + "/journal", after: position, serverID: 9, sequence: 0)
             requireGap { while try !reader.read(files.index).isEmpty {} }
         }
-        let reader = JournalReader(directory: folder.path + "/journal", after: Position(holed[3].gtid), serverID: 9, sequence: 0)
+        let reader = JournalReader(
+            directory: folder.path + "/journal",
+            after: Position(holed[3].gtid),
+            serverID: 9,
+            sequence: 0
+        )
         #expect(try !reader.read(files.index).isEmpty, "who has what is behind the gap misses nothing")
     }
 

@@ -54,19 +54,32 @@ struct JournalCutTests {
         let cut = try files.truncate(to: at(count), savingTo: saved)
         let gone = made[count...]
         let expected = JournalCut(
-            transactionCount: gone.count, firstGTID: gone.first?.gtid, lastGTID: gone.last?.gtid, eventBytes: gone.reduce(0) { $0 + $1.bytes.count },
-            savedPath: saved)
+            transactionCount: gone.count,
+            firstGTID: gone.first?.gtid,
+            lastGTID: gone.last?.gtid,
+            eventBytes: gone.reduce(0) { $0 + $1.bytes.count },
+            savedPath: saved
+        )
         #expect(cut == expected)
-        #expect(files.state.writtenPosition == at(count) && files.state.durablePosition == at(count) && files.history == history(count))
+        #expect(
+            files.state.writtenPosition == at(count) && files.state.durablePosition == at(count)
+                && files.history == history(count)
+        )
         let tail = try Made.scan(saved)
-        #expect(tail.initialGTIDState == history(count).gtidState && tail.firstGTID == gone.first?.gtid && tail.lastGTID == gone.last?.gtid)
+        #expect(
+            tail.initialGTIDState == history(count).gtidState && tail.firstGTID == gone.first?.gtid
+                && tail.lastGTID == gone.last?.gtid
+        )
         let again = try open(segmentBytes: segmentBytes)
         #expect(again.state == files.state)
         // It goes on with another master's.
         let other = try Made.transaction(6, 2, UInt64(count) + 1)
         #expect(files.perform([.format(format), other.append]) == nil)
         #expect(try open(segmentBytes: segmentBytes).state == files.state)
-        #expect(try Made.gtids(files.index.segments.map { "\(directory)/\($0.fileName)" }) == made.prefix(count).map(\.gtid) + [other.gtid])
+        #expect(
+            try Made.gtids(files.index.segments.map { "\(directory)/\($0.fileName)" }) == made.prefix(count).map(\.gtid)
+                + [other.gtid]
+        )
     }
 
     @Test(arguments: [1 << 20, 320]) func `mariadb-binlog reads what was saved`(_ segmentBytes: Int) throws {
@@ -105,9 +118,16 @@ struct JournalCutTests {
         files.purge(upTo: at(2))
         let state = files.state
         for text in ["0-1-1", "0-258-2", "0-1-4", "0-258-6", "0-1027-9", "0-1027-5"] {
-            let problem = #expect(throws: JournalProblem.self) { try files.truncate(to: Position(GTID(text)), savingTo: saved) }
+            let problem = #expect(throws: JournalProblem.self) {
+                try files.truncate(to: Position(GTID(text)), savingTo: saved)
+            }
             #expect(
-                problem?.description == "the journal can't be truncated after \(text): it holds what comes after 0-1-2 up to 0-1027-8, and not that")
+                problem?.description
+                    == """
+                    the journal can't be truncated after \(text): it holds what comes after 0-1-2 up to 0-1027-8, and \
+                    not that
+                    """
+            )
         }
         #expect(throws: JournalProblem.self) { try files.truncate(to: .start, savingTo: saved) }
         #expect(files.state == state && access(saved, F_OK) != 0)
@@ -119,7 +139,9 @@ struct JournalCutTests {
         let files = try filled()
         let state = files.state
         #expect(throws: JournalProblem.self) { try files.truncate(to: at(2), savingTo: "/proc/none/tail.binlog") }
-        let problem = try withFileSizeLimit(300) { #expect(throws: JournalProblem.self) { try files.truncate(to: at(2), savingTo: saved) } }
+        let problem = try withFileSizeLimit(300) {
+            #expect(throws: JournalProblem.self) { try files.truncate(to: at(2), savingTo: saved) }
+        }
         #expect(problem?.description.hasPrefix("\(saved).new: write: ") == true)
         #expect(files.state == state && access(saved, F_OK) != 0 && access(saved + ".new", F_OK) != 0)
         #expect(try open().state == state)
@@ -134,20 +156,26 @@ struct JournalCutTests {
         #expect(File.read("\(directory)/\(newest.fileName)").count == newest.sizeBytes)
     }
 
-    @Test func `a crash between two files leaves a journal that opens, and is cut again without loss of what was saved`() throws {
+    @Test
+    func `a crash between two files leaves a journal that opens, and is cut again without loss of what was saved`()
+        throws
+    {
         for removed in 0...5 {
             _ = ProcessFacts.shell("rm -rf '\(directory)' '\(folder.path)/cut-off'")
             var files = try filled()
             let first = try files.truncate(to: at(2), savingTo: saved)
             let whole = File.read(saved)
-            // The files as a crash left them after so many were gone: built again, since the cut itself goes to its end.
+            // The files as a crash left them after so many were gone: built again, since the cut itself goes to its
+            // end.
             _ = ProcessFacts.shell("rm -rf '\(directory)'")
             _ = try filled()
             for number in 0..<removed { unlink("\(directory)/journal.00000\(8 - number)") }
             files = try open()
             #expect(files.state.writtenPosition == at(8 - removed) && files.history == history(8 - removed))
             let second = try files.truncate(to: at(2), savingTo: saved)
-            #expect(second.transactionCount == 6 - removed && second.savedPath == folder.path + "/cut-off/tail.2.binlog")
+            #expect(
+                second.transactionCount == 6 - removed && second.savedPath == folder.path + "/cut-off/tail.2.binlog"
+            )
             #expect(try open().state.writtenPosition == at(2))
             #expect(first.savedPath == saved && File.read(saved) == whole)
         }
@@ -161,7 +189,9 @@ struct JournalCutTests {
         let problem = #expect(throws: JournalProblem.self) { try files.truncate(to: at(2), savingTo: saved) }
         #expect(ProcessFacts.shell("umount -l '\(stuck)'").code == 0)
         #expect(problem?.description.hasPrefix("\(stuck): unlink: ") == true)
-        #expect(files.state.writtenPosition == at(7) && files.state.durablePosition == at(7) && files.history == history(7))
+        #expect(
+            files.state.writtenPosition == at(7) && files.state.durablePosition == at(7) && files.history == history(7)
+        )
         #expect(try open().state == files.state)
         #expect(files.perform([made[7].append]) == nil)
         #expect(try files.truncate(to: at(2), savingTo: saved).transactionCount == 6)
@@ -175,7 +205,9 @@ struct JournalCutTests {
             let path = "\(folder.path)/cut-off/after-\(number).binlog"
             made += try files.truncate(to: at(7), savingTo: path).transactionCount
             // Their times are what tells their age.
-            var times = [timespec(tv_sec: 1_000_000 + number, tv_nsec: 0), timespec(tv_sec: 1_000_000 + number, tv_nsec: 0)]
+            var times = [
+                timespec(tv_sec: 1_000_000 + number, tv_nsec: 0), timespec(tv_sec: 1_000_000 + number, tv_nsec: 0),
+            ]
             if number < 12 { utimensat(AT_FDCWD, path, &times, 0) }
             #expect(files.perform([self.made[7].append]) == nil)
         }
@@ -203,7 +235,10 @@ struct JournalCutTests {
         }
         #expect(try result.get().transactionCount == 4)
         let state = await journal.state
-        #expect(state.durablePosition == position && state.writtenPosition == position && state.index.lastPosition == position)
+        #expect(
+            state.durablePosition == position && state.writtenPosition == position
+                && state.index.lastPosition == position
+        )
         #expect(state.history == history(4) && !state.isNew)
         let refused: Result<JournalCut, JournalProblem> = try await answer { _, done in
             journal.truncate(to: Position(made[5].gtid), savingTo: nil) { done($0) }

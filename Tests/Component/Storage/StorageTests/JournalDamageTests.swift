@@ -11,7 +11,8 @@ import Testing
 @testable import DataDirectory
 @testable import ReplicationLog
 
-/// Bits flipped and tails cut, everywhere in every file of a journal: it is never silently shorter, and what is there is always what was written.
+/// Bits flipped and tails cut, everywhere in every file of a journal: it is never silently shorter, and what is there
+/// is always what was written.
 @Suite(.serialized)
 struct JournalDamageTests {
     /// A little more than a file's head: each transaction has a file of its own.
@@ -41,7 +42,9 @@ struct JournalDamageTests {
         return files
     }
 
-    private func gtid(_ number: Int) -> Position { number == 0 ? .start : Position(recording.transactions[number - 1].gtid) }
+    private func gtid(_ number: Int) -> Position {
+        number == 0 ? .start : Position(recording.transactions[number - 1].gtid)
+    }
     private func path(_ number: Int) -> String { directory + "/journal.00000\(number)" }
     private var mark: String { directory + ".mark" }
 
@@ -60,7 +63,10 @@ struct JournalDamageTests {
     private func check(_ files: JournalFiles, _ count: Int, _ what: String) throws {
         let state = files.state
         // A prefix of what was written, and the very bytes.
-        let held = try #require((0...count).first { gtid($0) == state.writtenPosition }, "\(what): \(state.writtenPosition)")
+        let held = try #require(
+            (0...count).first { gtid($0) == state.writtenPosition },
+            "\(what): \(state.writtenPosition)"
+        )
         let events = state.index.segments.flatMap { segment -> [UInt8] in
             let bytes = File.read(directory + "/" + segment.fileName)
             var at = 4
@@ -74,17 +80,27 @@ struct JournalDamageTests {
         #expect(LogEnd(state.writtenPosition) < state.acknowledgedLimit.logEnd, "\(what): silently shorter")
         #expect(
             VoterState(
-                logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, memberSet: .unknown, isElectable: true
-            ).hasLostAckedEntries)
+                logEnd: LogEnd(state.writtenPosition),
+                acknowledged: state.acknowledgedLimit.logEnd,
+                memberSet: .unknown,
+                isElectable: true
+            ).hasLostAckedEntries
+        )
         // The next opening finds it in order, and still knows.
         let again = try open()
-        #expect(again.state.writtenPosition == state.writtenPosition && again.state.acknowledgedLimit == state.acknowledgedLimit, "\(what)")
+        #expect(
+            again.state.writtenPosition == state.writtenPosition
+                && again.state.acknowledgedLimit == state.acknowledgedLimit,
+            "\(what)"
+        )
         #expect(again.findings.allSatisfy { $0.kind == .markLost }, "\(what)")
     }
 
     // MARK: The sweeps
 
-    @Test(arguments: [1 << 20, oneEach]) func `a bit flipped anywhere is found, and what stays is what was written`(segmentBytes: Int) throws {
+    @Test(arguments: [1 << 20, oneEach]) func `a bit flipped anywhere is found, and what stays is what was written`(
+        segmentBytes: Int
+    ) throws {
         try filled(segmentBytes: segmentBytes)
         let copy = saved()
         let files = segmentBytes == Self.oneEach ? [1, 4, 8] : [1]
@@ -105,7 +121,8 @@ struct JournalDamageTests {
         }
     }
 
-    @Test(arguments: [1 << 20, oneEach]) func `a tail cut anywhere is noticed, though nothing is wrong with what is left`(segmentBytes: Int) throws {
+    @Test(arguments: [1 << 20, oneEach])
+    func `a tail cut anywhere is noticed, though nothing is wrong with what is left`(segmentBytes: Int) throws {
         try filled(segmentBytes: segmentBytes)
         let copy = saved()
         for number in segmentBytes == Self.oneEach ? [1, 4, 8] : [1] {
@@ -130,7 +147,9 @@ struct JournalDamageTests {
         #expect(missing == 1 || missing == 8 || !files.findings.isEmpty)
     }
 
-    @Test(arguments: [(1, 2), (3, 6), (7, 8)]) func `files in each other's places are noticed`(one: Int, other: Int) throws {
+    @Test(arguments: [(1, 2), (3, 6), (7, 8)]) func `files in each other's places are noticed`(one: Int, other: Int)
+        throws
+    {
         try filled(segmentBytes: Self.oneEach)
         let (first, second) = (File.read(path(one)), File.read(path(other)))
         File.write(second, to: path(one))
@@ -140,7 +159,9 @@ struct JournalDamageTests {
         #expect(files.findings.first?.reason.contains("and the file before it ends with") == true)
     }
 
-    @Test func `a bit flipped anywhere in the mark, or its tail cut, leaves nobody in the belief that it is known`() throws {
+    @Test func `a bit flipped anywhere in the mark, or its tail cut, leaves nobody in the belief that it is known`()
+        throws
+    {
         try filled()
         let whole = File.read(mark)
         #expect(whole.count == JournalMark.recordBytes)
@@ -148,7 +169,10 @@ struct JournalDamageTests {
             for bytes in [Array(whole[..<at]), whole.enumerated().map { $0 == at ? $1 ^ 1 << (at % 8) : $1 }] {
                 File.write(bytes, to: mark)
                 let files = try open()
-                #expect(files.state.acknowledgedLimit == .unknown && files.findings.map(\.kind) == [.markLost], "byte \(at)")
+                #expect(
+                    files.state.acknowledgedLimit == .unknown && files.findings.map(\.kind) == [.markLost],
+                    "byte \(at)"
+                )
                 #expect(files.state.writtenPosition == gtid(8))
             }
         }
@@ -171,8 +195,10 @@ struct JournalDamageTests {
                 File.write(bytes, to: start)
                 let opened = try open()
                 #expect(
-                    opened.state.isNew && opened.findings.map(\.kind) == [.startLost] && opened.state.acknowledgedLimit == .upTo(gtid(5)),
-                    "byte \(at)")
+                    opened.state.isNew && opened.findings.map(\.kind) == [.startLost]
+                        && opened.state.acknowledgedLimit == .upTo(gtid(5)),
+                    "byte \(at)"
+                )
             }
         }
         File.write(Array("\(gtid(5))\n".utf8), to: start)
@@ -191,7 +217,10 @@ struct JournalDamageTests {
         let files = try open()
         let finding = try #require(files.findings.first)
         #expect(files.state.writtenPosition == gtid(4) && files.state.acknowledgedLimit == .upTo(gtid(8)))
-        #expect(finding.file == path(1) && finding.removedBytes == whole.count - begin && finding.reason.contains("checksum is wrong"))
+        #expect(
+            finding.file == path(1) && finding.removedBytes == whole.count - begin
+                && finding.reason.contains("checksum is wrong")
+        )
         #expect((begin..<begin + 60).contains(finding.offset))
         #expect(finding.kind == .damage(keptIn: folder.path + "/cut-off/damaged-1"))
         #expect(File.read(folder.path + "/cut-off/damaged-1/journal.000001") == bytes)
@@ -199,7 +228,10 @@ struct JournalDamageTests {
         #expect(files.perform(recording.transactions[4...6].map(\.append)) == nil)
         #expect(files.state.acknowledgedLimit == .upTo(gtid(8)), "not yet")
         #expect(files.perform([recording.transactions[7].append]) == nil)
-        #expect(LogEnd(files.state.writtenPosition) == files.state.acknowledgedLimit.logEnd && File.read(path(1)).prefix(whole.count) == whole[...])
+        #expect(
+            LogEnd(files.state.writtenPosition) == files.state.acknowledgedLimit.logEnd
+                && File.read(path(1)).prefix(whole.count) == whole[...]
+        )
         #expect(try open().findings.isEmpty)
     }
 
@@ -223,8 +255,15 @@ struct JournalDamageTests {
         let files = try open()
         #expect(
             files.findings == [
-                JournalFinding(kind: .tornEnd, file: path(1), offset: whole.count + 42, removedBytes: 50, reason: "a binlog event is cut short")
-            ])
+                JournalFinding(
+                    kind: .tornEnd,
+                    file: path(1),
+                    offset: whole.count + 42,
+                    removedBytes: 50,
+                    reason: "a binlog event is cut short"
+                )
+            ]
+        )
         #expect(files.state.writtenPosition == gtid(7) && files.state.acknowledgedLimit == .upTo(gtid(7)))
         File.write(whole + [UInt8](repeating: 0, count: 4096), to: path(1))
         #expect(try open().findings.isEmpty, "the zeros that a file is kept longer by are nothing to tell of")
@@ -244,16 +283,24 @@ struct JournalDamageTests {
         restore(copy)
         let explanation = "acknowledged \(gtid(5)) another-start"
         let line = explanation + " " + ChecksummedText.checksum(explanation)
-        File.write(Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8), to: mark)
+        File.write(
+            Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8),
+            to: mark
+        )
         let opened = try open()
         #expect(
-            opened.findings.map(\.kind) == [.tornEnd] && opened.state.writtenPosition == gtid(5) && opened.state.acknowledgedLimit == .upTo(gtid(5)))
+            opened.findings.map(\.kind) == [.tornEnd] && opened.state.writtenPosition == gtid(5)
+                && opened.state.acknowledgedLimit == .upTo(gtid(5))
+        )
         // What was acknowledged is no such thing.
         restore(copy)
         var early = File.read(path(1))
         early[400] ^= 1
         File.write(early, to: path(1))
-        File.write(Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8), to: mark)
+        File.write(
+            Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8),
+            to: mark
+        )
         #expect(try open().findings.first?.kind == .damage(keptIn: folder.path + "/cut-off/damaged-1"))
     }
 

@@ -62,7 +62,8 @@ struct JournalFilesTests {
     }
 
     @Test(arguments: [1 << 20, 1000, oneEach])
-    func `what is appended is there again after a reopening, in files of the size asked for`(_ segmentBytes: Int) throws {
+    func `what is appended is there again after a reopening, in files of the size asked for`(_ segmentBytes: Int) throws
+    {
         let files = try filled(8, segmentBytes: segmentBytes)
         let index = files.index
         #expect(index.startsAfter == .start && index.lastPosition == gtid(8))
@@ -81,7 +82,9 @@ struct JournalFilesTests {
         #expect(index.segments.count > 2)
         var text = ""
         for segment in index.segments {
-            let read = ProcessFacts.shell("mariadb-binlog --no-defaults --verify-binlog-checksum '\(directory)/\(segment.fileName)'")
+            let read = ProcessFacts.shell(
+                "mariadb-binlog --no-defaults --verify-binlog-checksum '\(directory)/\(segment.fileName)'"
+            )
             #expect(read.code == 0, "\(segment.fileName): \(read.output)")
             text += read.output
         }
@@ -127,7 +130,9 @@ struct JournalFilesTests {
             let (files, index) = try open(segmentBytes: Self.oneEach)
             #expect(index.segments.count == 1 && index.lastPosition == gtid(1), "cut at \(cut)")
             #expect(access(path(2), F_OK) != 0)
-            if cut % 40 == 0 { #expect(files.perform([recording.transactions[1].append]) == nil && File.read(path(2)) == whole) }
+            if cut % 40 == 0 {
+                #expect(files.perform([recording.transactions[1].append]) == nil && File.read(path(2)) == whole)
+            }
         }
     }
 
@@ -141,7 +146,10 @@ struct JournalFilesTests {
         #expect(File.read(path(1)).count == size + 60)
         #expect(files.perform([.dropOpenGroup]) == nil)
         #expect(File.read(path(1)).count == size)
-        #expect(files.perform([.append(half, through: nil, wholeBytes: 0), .dropOpenGroup, .dropOpenGroup, third.append]) == nil)
+        #expect(
+            files.perform([.append(half, through: nil, wholeBytes: 0), .dropOpenGroup, .dropOpenGroup, third.append])
+                == nil
+        )
         #expect(files.index.lastPosition == gtid(3))
         #expect(events(try open().index) == recording.transactions.prefix(3).flatMap(\.bytes))
     }
@@ -152,7 +160,9 @@ struct JournalFilesTests {
         #expect(files.perform([.append(Array(second.bytes[..<70]), through: nil, wholeBytes: 0)]) == nil)
         #expect(files.index.lastPosition == gtid(1))
         let rest = Array(second.bytes[70...])
-        #expect(files.perform([.append(rest + third.bytes[..<50], through: second.gtid, wholeBytes: rest.count)]) == nil)
+        #expect(
+            files.perform([.append(rest + third.bytes[..<50], through: second.gtid, wholeBytes: rest.count)]) == nil
+        )
         #expect(files.index.lastPosition == gtid(2))
         #expect(try open().index.lastPosition == gtid(2))
     }
@@ -165,7 +175,8 @@ struct JournalFilesTests {
             files.perform([
                 .append(pieces[0], through: nil, wholeBytes: 0), .append(pieces[1], through: nil, wholeBytes: 0),
                 .append(pieces[2], through: second.gtid, wholeBytes: pieces[2].count),
-            ]) == nil)
+            ]) == nil
+        )
         #expect(files.index.segments.count == 2)
         #expect(events(files.index) == recording.transactions.prefix(2).flatMap(\.bytes))
     }
@@ -233,7 +244,10 @@ struct JournalFilesTests {
     @Test func `what was given before a failure is known is left out`() throws {
         let files = try filled(3)
         let bytes = File.read(path(1))
-        #expect(try withFileSizeLimit(bytes.count + 30) { files.write([recording.transactions[3].append], failures: 0) } != nil)
+        #expect(
+            try withFileSizeLimit(bytes.count + 30) { files.write([recording.transactions[3].append], failures: 0) }
+                != nil
+        )
         #expect(files.write([recording.transactions[4].append], failures: 0) == nil && files.makeDurable() == nil)
         #expect(files.state.index.lastPosition == gtid(3) && File.read(path(1)) == bytes)
         #expect(files.perform([recording.transactions[3].append]) == nil)
@@ -262,9 +276,17 @@ struct JournalFilesTests {
         let filler = [UInt8](repeating: 1, count: 256 << 10)
         File.write(filler, to: directory + "/filler")
         // The page that the file already has still takes a few.
-        let large = JournalCommand.append(recording.transactions[3...].flatMap(\.bytes) + filler, through: nil, wholeBytes: 0)
+        let large = JournalCommand.append(
+            recording.transactions[3...].flatMap(\.bytes) + filler,
+            through: nil,
+            wholeBytes: 0
+        )
         let problem = files.perform([large])
-        #expect(problem?.description.hasPrefix("the disk is full: \(path(1)) could not be written (write: No space left on device); free") == true)
+        #expect(
+            problem?.description.hasPrefix(
+                "the disk is full: \(path(1)) could not be written (write: No space left on device); free"
+            ) == true
+        )
         #expect(File.read(path(1)) == bytes)
         unlink(directory + "/filler")
         #expect(files.perform(recording.transactions[3...].map(\.append)) == nil)

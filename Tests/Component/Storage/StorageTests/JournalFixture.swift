@@ -65,7 +65,8 @@ struct Recording: Sendable {
 
         private func take(_ event: UnsafeRawBufferPointer) throws(BinlogError) {
             switch try groups.received(event) {
-            case .formatDescription: if format == nil { format = try FormatDescription(event: event, checksum: Digests.crc32) }
+            case .formatDescription:
+                if format == nil { format = try FormatDescription(event: event, checksum: Digests.crc32) }
             case .groupBegan: open = Array(event)
             case .groupContinued: open += event
             case .groupEnded(let gtid):
@@ -116,7 +117,9 @@ func withFileSizeLimit<T>(_ bytes: Int, _ body: () throws -> T) throws -> T {
 
 extension JournalFiles {
     /// Writes and syncs, as one step.
-    func perform(_ commands: [JournalCommand]) -> JournalProblem? { write(commands, failures: failureCount) ?? makeDurable() }
+    func perform(_ commands: [JournalCommand]) -> JournalProblem? {
+        write(commands, failures: failureCount) ?? makeDurable()
+    }
 }
 
 /// Transactions of several masters, made by hand.
@@ -126,7 +129,9 @@ enum Made {
         let writer = NodeID(rawValue: node).flatMap { WriterID(epoch: Epoch(rawValue: epoch), node: $0) }
         let gtid = try #require(writer.map { GTID(domain: 0, server: $0.serverID, sequence: sequence) })
         return Recording.Transaction(
-            gtid: gtid, bytes: try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)))
+            gtid: gtid,
+            bytes: try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32))
+        )
     }
 
     /// Three of node 1, two of node 2 in the second epoch, one of node 1 in the fourth, two of node 3 in the fifth.
@@ -143,7 +148,9 @@ enum Made {
 
     /// The transactions that `mariadb-binlog` finds in files.
     static func gtids(_ paths: [String]) throws -> [GTID] {
-        let read = ProcessFacts.shell("mariadb-binlog --no-defaults --verify-binlog-checksum " + paths.map { "'\($0)'" }.joined(separator: " "))
+        let read = ProcessFacts.shell(
+            "mariadb-binlog --no-defaults --verify-binlog-checksum " + paths.map { "'\($0)'" }.joined(separator: " ")
+        )
         guard read.code == 0 else { throw Unreadable(explanation: read.output) }
         return read.output.split(separator: "\n").compactMap { line in
             line.firstRange(of: "\tGTID ").flatMap { GTID(line[$0.upperBound...].prefix { $0 != " " }) }

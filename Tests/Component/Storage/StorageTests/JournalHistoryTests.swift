@@ -50,7 +50,11 @@ struct JournalHistoryTests {
     @Test func `several transactions of one writer may come as one`() throws {
         let files = try open()
         let bytes = made[0].bytes + made[1].bytes
-        #expect(files.perform([.format(format), .append(bytes + made[2].bytes[..<30], through: made[1].gtid, wholeBytes: bytes.count)]) == nil)
+        #expect(
+            files.perform([
+                .format(format), .append(bytes + made[2].bytes[..<30], through: made[1].gtid, wholeBytes: bytes.count),
+            ]) == nil
+        )
         #expect(files.history.gtidState == gtids("0-1-2"))
         #expect(try open().history == files.history)
     }
@@ -59,7 +63,10 @@ struct JournalHistoryTests {
         let files = try filled(segmentBytes: 320)
         let heads = try files.index.segments.map { try Made.scan(directory + "/" + $0.fileName).initialGTIDState }
         #expect(heads.count == 8)
-        #expect(heads.first == [] && heads[4] == gtids("0-1-3", "0-258-4") && heads[7] == gtids("0-1-3", "0-258-5", "0-769-6", "0-1027-7"))
+        #expect(
+            heads.first == [] && heads[4] == gtids("0-1-3", "0-258-4")
+                && heads[7] == gtids("0-1-3", "0-258-5", "0-769-6", "0-1027-7")
+        )
     }
 
     @Test func `a head names the newest writers only, so that it can always be read`() throws {
@@ -97,9 +104,14 @@ struct JournalHistoryTests {
     @Test func `a head with the last transaction alone gives a shorter one`() throws {
         mkdir(directory, 0o700)
         let head = ArtificialEvent.gtidList(gtids("0-258-4"), serverID: 1, checksum: Digests.crc32)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + head + made[4].bytes + made[5].bytes, to: directory + "/journal.000003")
+        File.write(
+            [0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + head + made[4].bytes + made[5].bytes,
+            to: directory + "/journal.000003"
+        )
         let files = try open()
-        #expect(files.history == LogHistory([.init(server: 258, last: 5), .init(server: 769, last: 6)], isComplete: false))
+        #expect(
+            files.history == LogHistory([.init(server: 258, last: 5), .init(server: 769, last: 6)], isComplete: false)
+        )
         #expect(files.index.startsAfter == Position(made[3].gtid))
     }
 
@@ -108,7 +120,10 @@ struct JournalHistoryTests {
         let head = ArtificialEvent.gtidList(gtids("0-258-5", "3-9-77", "0-1-3"), serverID: 1, checksum: Digests.crc32)
         File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + head, to: directory + "/journal.000001")
         let files = try open()
-        #expect(files.index.startsAfter == Position(GTID("0-258-5")) && files.state.writtenPosition == Position(GTID("0-258-5")))
+        #expect(
+            files.index.startsAfter == Position(GTID("0-258-5"))
+                && files.state.writtenPosition == Position(GTID("0-258-5"))
+        )
         #expect(files.history.gtidState == gtids("0-1-3", "0-258-5"))
     }
 

@@ -44,7 +44,9 @@ struct JournalTests {
             for transaction in recording.transactions { journal.add(transaction.append) }
             #expect(journal.durablePosition == .start && !journal.isIdle)
         }
-        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") {
+            journal.durablePosition == Position(recording.transactions.last?.gtid)
+        }
         #expect(await told.early == 0)
         #expect(await told.received == told.received.sorted())
         #expect(await journal.pendingBytes == 0)
@@ -108,7 +110,9 @@ struct JournalTests {
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
         }
-        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") {
+            journal.durablePosition == Position(recording.transactions.last?.gtid)
+        }
         #expect(await told.problems.count == 1)
     }
 
@@ -122,7 +126,9 @@ struct JournalTests {
             for transaction in transactions { journal.add(transaction.append) }
         }
         try await until("what came before") { journal.durablePosition == last && journal.isIdle }
-        try await onLoop { _ in for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.syncLatency.recordSync(in: 1) } }
+        try await onLoop { _ in
+            for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.syncLatency.recordSync(in: 1) }
+        }
         return journal
     }
 
@@ -218,7 +224,9 @@ struct JournalTests {
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
         }
-        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") {
+            journal.durablePosition == Position(recording.transactions.last?.gtid)
+        }
         try await onLoop { _ in journal.purge(upTo: Position(recording.transactions[3].gtid)) }
         try await until("the purge") { journal.index.startsAfter == Position(recording.transactions[3].gtid) }
         let position = Position(GTID(domain: 0, server: 9, sequence: 77))

@@ -9,12 +9,15 @@ import Testing
 @testable import DataDirectory
 @testable import ReplicationLog
 
-/// Bits flipped and tails cut in the small files of a node's own: an error that names the file and the way out, never another value.
+/// Bits flipped and tails cut in the small files of a node's own: an error that names the file and the way out, never
+/// another value.
 @Suite struct NodeFilesDamageTests {
     /// Each file that damage could leave: one bit another in each byte, and each length.
     private static func damaged(_ whole: [UInt8]) -> [(String, [UInt8])] {
         whole.indices.flatMap { at -> [(String, [UInt8])] in
-            let flipped = (0..<8).map { bit in ("bit \(bit) of byte \(at)", whole.enumerated().map { $0 == at ? $1 ^ 1 << bit : $1 }) }
+            let flipped = (0..<8).map { bit in
+                ("bit \(bit) of byte \(at)", whole.enumerated().map { $0 == at ? $1 ^ 1 << bit : $1 })
+            }
             return flipped + [("cut to \(at) bytes", Array(whole[..<at]))]
         }
     }
@@ -67,7 +70,10 @@ import Testing
         try TextFile.replace(path, with: Self.state)
         try await onLoop { _ in
             #expect(try Self.open(folder.path).text == Self.state)
-            for line in ["id=x", "epoch=-1", "vote=0-", "wrote=no", "ahead=YES", "unsettled=0-1", "doubt=1", "insync=7", "id=2\nid=3", "nothing"] {
+            for line in [
+                "id=x", "epoch=-1", "vote=0-", "wrote=no", "ahead=YES", "unsettled=0-1", "doubt=1", "insync=7",
+                "id=2\nid=3", "nothing",
+            ] {
                 try TextFile.replace(path, with: "uuid=a\nrole=slave\ncluster=c\n\(line)\n")
                 #expect(throws: NodeDirectory.Problem.self, "\(line)") { try Self.open(folder.path) }
             }
@@ -75,13 +81,17 @@ import Testing
             #expect(throws: NodeDirectory.Problem.self, "cut within its last line") { try Self.open(folder.path) }
             try TextFile.replace(path, with: Self.state)
             #expect(try NodeDirectory.open(folder.path, role: .slave, id: nil, cluster: "c").state.text == Self.state)
-            #expect(String(decoding: File.read(path), as: UTF8.self).hasPrefix("checked "), "it is written with a checksum at once")
+            #expect(
+                String(decoding: File.read(path), as: UTF8.self).hasPrefix("checked "),
+                "it is written with a checksum at once"
+            )
             try TextFile.replace(path, with: "uuid=a\nrole=slave\ncluster=c\nof-a-later-version=1\n")
             #expect(try Self.open(folder.path).uuid == "a")
         }
     }
 
-    @Test(arguments: ["members", "journal", "journal.mark"]) func `a node.state that is gone from a folder in use is missed`(left: String)
+    @Test(arguments: ["members", "journal", "journal.mark"])
+    func `a node.state that is gone from a folder in use is missed`(left: String)
         async throws
     {
         let folder = try TestDirectory()
@@ -101,12 +111,17 @@ import Testing
         #expect(try Membership(path: path, own: own, isExpected: true).memberSet.members.count == 2)
         for (what, bytes) in Self.damaged(whole) {
             File.write(bytes, to: path)
-            let error = #expect(throws: MembershipFileError.self, "\(what)") { try Membership(path: path, own: own, isExpected: true) }
+            let error = #expect(throws: MembershipFileError.self, "\(what)") {
+                try Membership(path: path, own: own, isExpected: true)
+            }
             #expect(error?.description.contains("\(path), is damaged: ") == true, "\(what)")
         }
         unlink(path)
         let error = #expect(throws: MembershipFileError.self) { try Membership(path: path, own: own, isExpected: true) }
-        #expect(error?.description.contains("is damaged: it is gone.") == true && error?.description.contains("Copy the file from") == true)
+        #expect(
+            error?.description.contains("is damaged: it is gone.") == true
+                && error?.description.contains("Copy the file from") == true
+        )
         #expect(try !Membership(path: path, own: own).memberSet.isKnown, "a new node has none")
         try TextFile.replace(path + ".wrong", with: "")
         #expect(try !Membership(path: path, own: own, isExpected: true).memberSet.isKnown, "an operator took it away")

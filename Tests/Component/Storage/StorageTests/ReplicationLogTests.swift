@@ -32,7 +32,9 @@ import Testing
             #expect(delivered.value == [all[1]] && log.lowestPinnedPosition == all[1])
 
             applied.recordPolledPosition(to: all[2])
-            try await until("the reader waits for the third transaction") { delivered.value.count == 2 && applied.hasWaiters }
+            try await until("the reader waits for the third transaction") {
+                delivered.value.count == 2 && applied.hasWaiters
+            }
             #expect(delivered.value == [all[1], all[2]] && log.lowestPinnedPosition == all[2])
 
             // After a change of master, another transaction may have that position.

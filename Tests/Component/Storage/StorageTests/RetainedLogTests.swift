@@ -9,7 +9,9 @@ struct RetainedLogTests {
 
     init() throws { folder = try TestDirectory() }
 
-    private func position(_ sequence: UInt64) -> Position { sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence)) }
+    private func position(_ sequence: UInt64) -> Position {
+        sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence))
+    }
 
     private func file(_ start: UInt64, _ end: UInt64) -> LogFile {
         File.write([UInt8(end)], to: "\(folder.path)/\(start)-\(end)")
@@ -24,7 +26,11 @@ struct RetainedLogTests {
         try log.add(files, nowMs: 0)
         for file in files { unlink(file.path) }
         let reopened = open()
-        #expect([0, 4, 5, 8, 9].map { reopened.file(after: position($0)).map { File.read($0.path) } } == [[5], [5], [9], [9], nil])
+        #expect(
+            [0, 4, 5, 8, 9].map { reopened.file(after: position($0)).map { File.read($0.path) } } == [
+                [5], [5], [9], [9], nil,
+            ]
+        )
     }
 
     @Test func `a longer file replaces one that it covers, and a gap discards what precedes it`() throws {

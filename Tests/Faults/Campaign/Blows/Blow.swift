@@ -30,7 +30,9 @@ private let preparingMsMax = 15_000
 extension Blow {
     /// Tries again until it succeeds: the round before may have left a moment's trouble.
     func insist(_ what: String, _ trouble: () -> String?) throws(Failure) {
-        if let explanation = try wait(milliseconds: preparingMsMax, until: trouble) { throw Failure("\(what): \(explanation)") }
+        if let explanation = try wait(milliseconds: preparingMsMax, until: trouble) {
+            throw Failure("\(what): \(explanation)")
+        }
     }
 }
 
@@ -52,7 +54,13 @@ extension Cluster {
         case .partitionIn: return Partition(network: network, node: node.number, ways: [.in])
         case .cutLinks: return CutLinks(network: network, master: master, slaves: node === master ? slaves : [node])
         case .slowLink:
-            return SlowLinks(cluster: self, load: load, master: master, slaves: node === master ? slaves : [node], link: SlowLink(fault.variant))
+            return SlowLinks(
+                cluster: self,
+                load: load,
+                master: master,
+                slaves: node === master ? slaves : [node],
+                link: SlowLink(fault.variant)
+            )
         case .fullDisk:
             guard let smallDisk else { throw Failure("there is no small disk") }
             return FillDisk(disk: smallDisk)
@@ -68,8 +76,11 @@ extension Cluster {
         case .pauseGateway: return Pause(node: gateways.victim(of: fault))
         case .partitionGateway:
             return GatewayPartition(
-                network: network, gateway: gateways.victim(of: fault).number, nodes: (fault.variant / 2 % 2 == 0 ? nodes : [master]).map(\.number),
-                ways: [[.out, .in], [.out], [.in]][fault.variant / 4 % 3])
+                network: network,
+                gateway: gateways.victim(of: fault).number,
+                nodes: (fault.variant / 2 % 2 == 0 ? nodes : [master]).map(\.number),
+                ways: [[.out, .in], [.out], [.in]][fault.variant / 4 % 3]
+            )
         }
     }
 }

@@ -2,7 +2,8 @@ import CampaignCore
 import ClusterHarness
 import Glibc
 
-/// A slave is down, and a file of its data folder is not what it was when it starts: it mends that, or says what is wrong and the way out leads on.
+/// A slave is down, and a file of its data folder is not what it was when it starts: it mends that, or says what is
+/// wrong and the way out leads on.
 struct DamageFile: Blow {
     private static let endMsMax = 30_000
 
@@ -19,7 +20,9 @@ struct DamageFile: Blow {
 
     func strike() throws(Failure) {
         node.remove()
-        guard let path, let bytes = Files.bytes(path) else { throw Failure("node \(node.number) has no \(damage.place.rawValue)") }
+        guard let path, let bytes = Files.bytes(path) else {
+            throw Failure("node \(node.number) has no \(damage.place.rawValue)")
+        }
         guard let left = damage.happen(to: bytes) else {
             unlink(path)
             return
@@ -29,7 +32,9 @@ struct DamageFile: Blow {
 
     private var path: String? {
         guard damage.place == .journal else { return "\(node.data)/\(damage.place.rawValue)" }
-        return Files.names(in: node.data + "/journal").filter { $0.hasPrefix("journal.") }.max().map { "\(node.data)/journal/\($0)" }
+        return Files.names(in: node.data + "/journal").filter { $0.hasPrefix("journal.") }.max().map {
+            "\(node.data)/journal/\($0)"
+        }
     }
 
     mutating func end() throws(Failure) {
@@ -52,7 +57,9 @@ struct DamageFile: Blow {
 
     func harm() -> Violation? { violation }
 
-    private func wrong(_ words: String) -> Violation { Violation(.harm, nil, "node \(node.number) was started with \(damage): \(words)") }
+    private func wrong(_ words: String) -> Violation {
+        Violation(.harm, nil, "node \(node.number) was started with \(damage): \(words)")
+    }
 
     private func copyFromMaster() throws(Failure) {
         guard let master = cluster.master, let list = Files.bytes("\(master.data)/\(damage.place.rawValue)") else {
@@ -63,11 +70,15 @@ struct DamageFile: Blow {
 
     private func joinAnew() throws(Failure) {
         let trouble = try wait(milliseconds: Self.endMsMax) {
-            guard let master = cluster.master, let rows = master.ask(".nodes")?.rows else { return "no master tells the nodes" }
+            guard let master = cluster.master, let rows = master.ask(".nodes")?.rows else {
+                return "no master tells the nodes"
+            }
             guard let id = rows.first(where: { $0.contains("\(node.address)") })?.first ?? nil else { return nil }
             return master.ask(".remove \(id)") == nil ? "the master does not remove node \(id)" : nil
         }
-        guard trouble == nil, let master = cluster.master else { throw Failure("node \(node.number) can't join again: \(trouble ?? "no master")") }
+        guard trouble == nil, let master = cluster.master else {
+            throw Failure("node \(node.number) can't join again: \(trouble ?? "no master")")
+        }
         guard try Processes.run(["find", node.data, "-mindepth", "1", "-delete"], log: node.log) == 0 else {
             throw Failure("\(node.data) can't be emptied")
         }

@@ -12,7 +12,8 @@ struct JumpClock: Blow {
     func strike() throws(Failure) {
         try clock.set(isForward ? "+1d" : "-1d")
         let trouble = try wait(milliseconds: 10_000) {
-            guard let seconds = (node.ask("SELECT UNIX_TIMESTAMP()")?.rows.first?.first ?? nil).flatMap({ Int($0) }) else {
+            guard let seconds = (node.ask("SELECT UNIX_TIMESTAMP()")?.rows.first?.first ?? nil).flatMap({ Int($0) })
+            else {
                 return "it does not tell"
             }
             return abs(seconds - time(nil)) > Self.day / 2 ? nil : "it says \(seconds)"

@@ -40,7 +40,8 @@ struct GatewayPartition: Blow {
     func end() throws(Failure) { try network.heal() }
 }
 
-/// All connections between the master and other nodes are reset, some times a second; none of them may leave anything open.
+/// All connections between the master and other nodes are reset, some times a second; none of them may leave anything
+/// open.
 struct CutLinks: Blow {
     private static let everyMs = 150...300
     /// The load's own clients connect and disconnect.
@@ -98,14 +99,24 @@ struct CutLinks: Blow {
         for (node, before) in zip(nodes, before) {
             let trouble = try wait(milliseconds: Self.tidyMsMax) {
                 guard let now = Holdings(node) else { return "it does not tell" }
-                guard node !== master, node.standing?.isMaster ?? false else { return now.isBack(to: before, within: Self.spare) ? nil : "\(now)" }
-                // A new master takes over the sessions of slaves and gateways. Threads belong to the process, whatever its role.
+                guard node !== master, node.standing?.isMaster ?? false else {
+                    return now.isBack(to: before, within: Self.spare) ? nil : "\(now)"
+                }
+                // A new master takes over the sessions of slaves and gateways. Threads belong to the process, whatever
+                // its role.
                 let isBack: Bool =
-                    now.descriptors <= formerMaster.descriptors + Self.spare && now.connections <= formerMaster.connections + Self.spare
+                    now.descriptors <= formerMaster.descriptors + Self.spare
+                    && now.connections <= formerMaster.connections + Self.spare
                     && now.threads <= before.threads + Self.threadsOfNewMaster
                 return isBack ? nil : "\(now); the former master: \(formerMaster)"
             }
-            if let trouble { return Violation(.harm, nil, "after \(cuts) resets node \(node.number) has open: \(trouble); before: \(before)") }
+            if let trouble {
+                return Violation(
+                    .harm,
+                    nil,
+                    "after \(cuts) resets node \(node.number) has open: \(trouble); before: \(before)"
+                )
+            }
         }
         return nil
     }
@@ -136,7 +147,8 @@ struct SlowLinks: Blow {
     mutating func prepare() throws(Failure) {
         epoch = master.standing?.epoch ?? 0
         try insist("campaign.large can't be emptied") {
-            master.ask("TRUNCATE campaign.large", secondsMax: Client.replySecondsMax) == nil ? "an error or no answer" : nil
+            master.ask("TRUNCATE campaign.large", secondsMax: Client.replySecondsMax) == nil
+                ? "an error or no answer" : nil
         }
     }
 
@@ -152,13 +164,18 @@ struct SlowLinks: Blow {
             begun += 1
             let isAcknowledged = load.insertLarge(link.rowBytes, on: master)
             if isAcknowledged { rows += 1 }
-            // One that takes longer than its client was let wait is still under way: more at once would only make the link longer.
+            // One that takes longer than its client was let wait is still under way: more at once would only make the
+            // link longer.
             try hold(milliseconds: isAcknowledged ? 100 : link.rowMs)
         }
         let silenceMs = load.history.withLock { $0.silenceMs(nowMs: Clock.nowMs) }
         let limitMs = link.silenceMsMax(onAllLinks: slaves.count > 1)
         if silenceMs > limitMs {
-            violation = Violation(.harm, nil, "no write was acknowledged for \(silenceMs) ms (at most \(limitMs) ms) beside \(link)")
+            violation = Violation(
+                .harm,
+                nil,
+                "no write was acknowledged for \(silenceMs) ms (at most \(limitMs) ms) beside \(link)"
+            )
         }
         guard let standing = master.standing, standing.isMaster, standing.epoch == epoch else {
             violation = Violation(.harm, nil, "node \(master.number) lost its office to \(link)")

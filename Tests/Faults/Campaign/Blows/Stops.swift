@@ -26,7 +26,8 @@ struct HangDatabase: Blow {
     func end() { if let pid, Processes.isRunning(pid, with: node.data) { kill(pid, SIGCONT) } }
 }
 
-/// Node and database as after a long stop of their whole machine, with a transaction open on the master that a client began on this slave.
+/// Node and database as after a long stop of their whole machine, with a transaction open on the master that a client
+/// began on this slave.
 struct Freeze: Blow {
     /// So long the master may keep the locks of a node that it does not hear.
     private static let lockedMsMax = 15_000
@@ -64,17 +65,26 @@ struct Freeze: Blow {
 
     mutating func last(milliseconds: Int) throws(Failure) {
         let struckMs = Clock.nowMs
-        if client != nil, let explanation = try wait(milliseconds: Self.lockedMsMax, until: { [master] in lockWords(of: master) }) {
+        if client != nil,
+            let explanation = try wait(milliseconds: Self.lockedMsMax, until: { [master] in lockWords(of: master) })
+        {
             violation = Violation(
-                .harm, nil,
-                "\(Self.lockedMsMax) ms after node \(node.number) froze, a row that its client had changed is locked still: \(explanation)")
+                .harm,
+                nil,
+                """
+                \(Self.lockedMsMax) ms after node \(node.number) froze, a row that its client had changed is locked \
+                still: \(explanation)
+                """
+            )
         }
         try hold(milliseconds: milliseconds - (Clock.nowMs - struckMs))
     }
 
     private func lockWords(of master: NodeProcess) -> String? {
         do throws(NoReply) {
-            return try Client(master.address).run("UPDATE campaign.held SET n = n + 1").error.map { "\($0.code) \($0.message)" }
+            return try Client(master.address).run("UPDATE campaign.held SET n = n + 1").error.map {
+                "\($0.code) \($0.message)"
+            }
         } catch {
             return error.explanation
         }
@@ -87,8 +97,16 @@ struct Freeze: Blow {
 
     /// What was undone behind its back must not look committed to the client.
     func harm() -> Violation? {
-        guard violation == nil, let client, let reply = try? client.run("COMMIT"), reply.error == nil else { return violation }
+        guard violation == nil, let client, let reply = try? client.run("COMMIT"), reply.error == nil else {
+            return violation
+        }
         return Violation(
-            .harm, nil, "node \(node.number) says of a transaction that was undone while it was frozen that it is committed: \(reply.explanation)")
+            .harm,
+            nil,
+            """
+            node \(node.number) says of a transaction that was undone while it was frozen that it is committed: \
+            \(reply.explanation)
+            """
+        )
     }
 }

@@ -20,9 +20,14 @@ private struct Node {
 
     var conditions: BackupConditions {
         BackupConditions(
-            duty: duty, epoch: epoch, nowMs: seconds * 1000, now: now,
+            duty: duty,
+            epoch: epoch,
+            nowMs: seconds * 1000,
+            now: now,
             intervals: BackupIntervals(baseSeconds: baseSeconds, drillSeconds: 5000, keepSeconds: 604_800),
-            hasRunningJob: hasRunningJob, storeTrouble: storeTrouble)
+            hasRunningJob: hasRunningJob,
+            storeTrouble: storeTrouble
+        )
     }
 
     /// A master that archives, and has just taken a base backup, drilled it and compacted its log.
@@ -44,18 +49,30 @@ private struct Node {
         machine.repositoryAnswered(answer, conditions)
     }
 
-    @discardableResult mutating func open(_ id: String = "h", bases: [Moment] = [], drill: Moment? = nil, obstacle: String? = nil) -> [BackupMachine
+    @discardableResult mutating func open(
+        _ id: String = "h",
+        bases: [Moment] = [],
+        drill: Moment? = nil,
+        obstacle: String? = nil
+    ) -> [BackupMachine
         .Action]
     {
         answer(.opened(history: id, end, HistoryContents(baseTimes: bases, lastDrill: drill), obstacle: obstacle))
     }
 
     mutating func review(isOutdated: Bool = false) {
-        answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: nil, isOutdated: isOutdated)))
+        answer(
+            .reviewed(
+                history: "h",
+                HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: nil, isOutdated: isOutdated)
+            )
+        )
     }
 
     mutating func write(_ sequence: UInt64) {
-        machine.archiveAdvanced(to: ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: sequence)), time: now))
+        machine.archiveAdvanced(
+            to: ArchiveEnd(position: Position(GTID(domain: 0, server: 1, sequence: sequence)), time: now)
+        )
     }
 }
 
@@ -71,7 +88,9 @@ struct BackupMachineTests {
 
     @Test(arguments: firstRequests)
     func `the role decides the first request, and no second one is sent meanwhile`(
-        duty: BackupConditions.Duty, wasForced: Bool, actions: [BackupMachine.Action]
+        duty: BackupConditions.Duty,
+        wasForced: Bool,
+        actions: [BackupMachine.Action]
     ) {
         var node = Node()
         node.duty = duty
@@ -199,7 +218,9 @@ struct BackupMachineTests {
         node.machine.archiveAdvanced(to: node.end)
         node.machine.drillEnded(history: "h", error: "damaged", node.conditions)
         #expect(node.health == "The last restore drill has failed: damaged.")
-        node.answer(.reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: node.now)))
+        node.answer(
+            .reviewed(history: "h", HistoryContents(baseTimes: [Moment(seconds: Node.start)], lastDrill: node.now))
+        )
         #expect(node.health == nil)
     }
 
@@ -244,7 +265,10 @@ struct BackupMachineTests {
         for sequence: UInt64 in 40...80 { node.write(sequence) }
         #expect(node.tick() == [])
         node.machine.tidyingEnded(.failed("broken"))
-        #expect(node.health == "Old backups cannot be compacted or deleted: broken." && node.tick() == [.tidy(expires: false)])
+        #expect(
+            node.health == "Old backups cannot be compacted or deleted: broken."
+                && node.tick() == [.tidy(expires: false)]
+        )
     }
 
     @Test func `damage that the retention finds is followed by one base backup`() {
@@ -258,7 +282,9 @@ struct BackupMachineTests {
 
     @Test(arguments: [(BackupConditions.Duty.master, false, 25), (.master, true, 2880), (.slave, false, 24)])
     func `a node looks at its store once an hour, and a master every 30 seconds under writes`(
-        duty: BackupConditions.Duty, hasWrites: Bool, count: Int
+        duty: BackupConditions.Duty,
+        hasWrites: Bool,
+        count: Int
     ) {
         var node = duty == .master ? Node.archiving() : Node()
         node.duty = duty

@@ -4,7 +4,8 @@ import Simulation
 import Testing
 
 struct ApplyLagControllerTests {
-    @Test(arguments: Array(1...200) + [15389, 50206] as [UInt64]) func `the best slave stays within the limit, and a slow one costs nothing`(
+    @Test(arguments: Array(1...200) + [15389, 50206] as [UInt64])
+    func `the best slave stays within the limit, and a slow one costs nothing`(
         seed: UInt64
     ) {
         #expect(FlowSimulation.run(seed: seed) == nil)
@@ -14,7 +15,12 @@ struct ApplyLagControllerTests {
         var controller = ApplyLagController()
         for tick in 0..<200 {
             let applied = UInt64(min(tick, 20) * 100)
-            controller.update(committed: UInt64(tick * 100), applied: [NodeID.unassigned: applied], limitMs: 1000, nowMs: tick * 50)
+            controller.update(
+                committed: UInt64(tick * 100),
+                applied: [NodeID.unassigned: applied],
+                limitMs: 1000,
+                nowMs: tick * 50
+            )
             if tick > 31 { #expect(controller.quota == nil) }
         }
     }
@@ -23,7 +29,12 @@ struct ApplyLagControllerTests {
         var (controller, log) = (ApplyLagController(), [UInt64](repeating: 0, count: 2))
         for tick in 0..<100 {
             log.append(log[log.count - 1] + (tick < 50 ? 1 : 500))
-            controller.update(committed: log[log.count - 1], applied: [NodeID.unassigned: log[log.count - 2]], limitMs: 1000, nowMs: tick * 50)
+            controller.update(
+                committed: log[log.count - 1],
+                applied: [NodeID.unassigned: log[log.count - 2]],
+                limitMs: 1000,
+                nowMs: tick * 50
+            )
             #expect(controller.quota == nil)
         }
     }
@@ -31,7 +42,12 @@ struct ApplyLagControllerTests {
     @Test func `a limit of zero disables the quota`() {
         var controller = ApplyLagController()
         for tick in 0..<200 {
-            controller.update(committed: UInt64(tick * 100), applied: [NodeID.unassigned: UInt64(tick)], limitMs: 0, nowMs: tick * 50)
+            controller.update(
+                committed: UInt64(tick * 100),
+                applied: [NodeID.unassigned: UInt64(tick)],
+                limitMs: 0,
+                nowMs: tick * 50
+            )
             #expect(controller.quota == nil)
         }
     }

@@ -24,7 +24,9 @@ struct ConfigurationWriterTests {
         return writer
     }
 
-    private func checked(_ verdicts: [ConfigurationWriter.Verdict]) -> (ConfigurationWriter, [ConfigurationWriter.Action]) {
+    private func checked(_ verdicts: [ConfigurationWriter.Verdict]) -> (
+        ConfigurationWriter, [ConfigurationWriter.Action]
+    ) {
         var writer = ready(own: stamped("old", 1, 1), other: stamped("old", 1, 1))
         _ = writer.propose(proposal, view)
         let actions = zip(1..., verdicts).flatMap { writer.checked(by: node($0), proposal: 1, $1, view) }
@@ -34,7 +36,10 @@ struct ConfigurationWriterTests {
     @Test func `a new master builds on the copy of the latest epoch, and merges those of release 0_3_0`() {
         let writer = ready(own: stamped("own", 1, 9), other: stamped("other", 2, 2))
         #expect(writer.document.values == ["k": "other"] && writer.document.stamp.epoch == epoch(3))
-        let merged = ready(own: ClusterConfiguration().setting(["a": "1"]), other: ClusterConfiguration().setting(["b": "2"]))
+        let merged = ready(
+            own: ClusterConfiguration().setting(["a": "1"]),
+            other: ClusterConfiguration().setting(["b": "2"])
+        )
         #expect(merged.document.values == ["a": "1", "b": "2"])
     }
 
@@ -42,7 +47,10 @@ struct ConfigurationWriterTests {
         #expect(checked([.accepts, .accepts, .refuses]).1 == [.answer(proposal: 1, .refused(by: node(3)))])
         #expect(checked([.accepts, .abstains, .abstains]).1 == [.answer(proposal: 1, .noQuorum)])
         var (writer, _) = checked([.accepts, .accepts, .abstains])
-        #expect(writer.storeEnded(succeeded: false, view) == [.answer(proposal: 1, .notStoredLocally)] && writer.document["k"] == "old")
+        #expect(
+            writer.storeEnded(succeeded: false, view) == [.answer(proposal: 1, .notStoredLocally)]
+                && writer.document["k"] == "old"
+        )
     }
 
     @Test func `a stored change succeeds on a majority, and is otherwise unknown`() {
@@ -50,8 +58,13 @@ struct ConfigurationWriterTests {
         let sent = writer.storeEnded(succeeded: true, view)
         #expect(sent == [.send(node(2), writer.document)] && !writer.isOnQuorum(of: memberSet([1, 2, 3])))
         var (late, deposed) = (writer, writer)
-        #expect(late.advance(.init(memberSet([1, 2, 3]), nowMs: ConfigurationWriter.timeoutMs)).first == .answer(proposal: 1, .unknown))
+        #expect(
+            late.advance(.init(memberSet([1, 2, 3]), nowMs: ConfigurationWriter.timeoutMs)).first
+                == .answer(proposal: 1, .unknown)
+        )
         #expect(deposed.resign() == [.answer(proposal: 1, .unknown)])
-        #expect(writer.answered(by: node(2), copy: writer.document, view) == [.answer(proposal: 1, .stored(revision: 2))])
+        #expect(
+            writer.answered(by: node(2), copy: writer.document, view) == [.answer(proposal: 1, .stored(revision: 2))]
+        )
     }
 }

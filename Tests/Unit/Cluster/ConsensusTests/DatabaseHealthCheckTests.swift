@@ -4,7 +4,8 @@ import Testing
 @Suite struct DatabaseFitnessTests {
     private static let room: UInt64 = 1 << 30
 
-    private func watch(_ ticks: [(isAnswered: Bool, free: UInt64?)], silentAfterMs: Int? = 2000) -> DatabaseHealthCheck {
+    private func watch(_ ticks: [(isAnswered: Bool, free: UInt64?)], silentAfterMs: Int? = 2000) -> DatabaseHealthCheck
+    {
         var watch = DatabaseHealthCheck(silentAfterMs: silentAfterMs)
         for tick in ticks { watch.recordTick(isAnswered: tick.isAnswered, freeBytes: tick.free) }
         return watch
@@ -22,7 +23,9 @@ import Testing
     }
 
     @Test func `one that is slow, and answers now and then, is not silent`() {
-        let slow = [(false, Self.room), (false, Self.room), (false, Self.room), (true, Self.room)].map { ($0.0, Optional($0.1)) }
+        let slow = [(false, Self.room), (false, Self.room), (false, Self.room), (true, Self.room)].map {
+            ($0.0, Optional($0.1))
+        }
         #expect(watch(Array(repeating: slow, count: 20).flatMap { $0 }).currentProblem == nil)
     }
 
@@ -31,8 +34,14 @@ import Testing
         #expect(watch(Array(repeating: (true, low), count: 3)).currentProblem == nil)
         #expect(watch(Array(repeating: (true, low), count: 4)).currentProblem == .diskFull(freeBytes: low))
         let little = DatabaseHealthCheck.diskRecoveredAtBytes - 1
-        #expect(watch(Array(repeating: (true, low), count: 4) + [(true, little)]).currentProblem == .diskFull(freeBytes: little))
-        #expect(watch(Array(repeating: (true, low), count: 4) + [(true, DatabaseHealthCheck.diskRecoveredAtBytes)]).currentProblem == nil)
+        #expect(
+            watch(Array(repeating: (true, low), count: 4) + [(true, little)]).currentProblem
+                == .diskFull(freeBytes: little)
+        )
+        #expect(
+            watch(Array(repeating: (true, low), count: 4) + [(true, DatabaseHealthCheck.diskRecoveredAtBytes)])
+                .currentProblem == nil
+        )
         #expect(watch(Array(repeating: (true, little), count: 9)).currentProblem == nil)
         #expect(watch(Array(repeating: (true, nil), count: 9)).currentProblem == nil)
     }

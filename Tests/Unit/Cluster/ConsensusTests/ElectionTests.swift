@@ -7,21 +7,38 @@ private let timeoutMs = 1000
 /// A node of a cluster of three whose log ends at 1/10, and what is done to it.
 private struct Voter {
     var election: Election
-    var standing = VoterState(logEnd: LogEnd(epoch: epoch(1), sequence: 10), memberSet: memberSet([1, 2, 3]), isElectable: true)
+    var standing = VoterState(
+        logEnd: LogEnd(epoch: epoch(1), sequence: 10),
+        memberSet: memberSet([1, 2, 3]),
+        isElectable: true
+    )
 
     init(_ number: UInt32 = 1, hard: HardState = .initial) {
-        election = Election(own: node(number), hardState: hard, electionTimeoutMs: timeoutMs, seed: UInt64(number), nowMs: 0)
+        election = Election(
+            own: node(number),
+            hardState: hard,
+            electionTimeoutMs: timeoutMs,
+            seed: UInt64(number),
+            nowMs: 0
+        )
     }
 
     mutating func tick(_ nowMs: Int) -> [Election.Action] { election.checkTimeouts(nowMs: nowMs, standing: standing) }
 
     mutating func asked(
-        _ kind: VoteRequest.Kind = .vote, by candidate: UInt32 = 2, in asked: UInt64 = 2, logEnd: (UInt64, UInt64) = (1, 10), version: UInt64 = 1,
+        _ kind: VoteRequest.Kind = .vote,
+        by candidate: UInt32 = 2,
+        in asked: UInt64 = 2,
+        logEnd: (UInt64, UInt64) = (1, 10),
+        version: UInt64 = 1,
         nowMs: Int = 0
     ) -> [Election.Action] {
         let request = VoteRequest(
-            kind: kind, epoch: epoch(asked), logEnd: LogEnd(epoch: epoch(logEnd.0), sequence: logEnd.1),
-            stamp: MemberSetStamp(epoch: epoch(1), version: version))
+            kind: kind,
+            epoch: epoch(asked),
+            logEnd: LogEnd(epoch: epoch(logEnd.0), sequence: logEnd.1),
+            stamp: MemberSetStamp(epoch: epoch(1), version: version)
+        )
         return election.received(request, from: node(candidate), nowMs: nowMs, standing: standing)
     }
 
@@ -41,13 +58,22 @@ private func granted(_ asked: UInt64, isPreVote: Bool = false, own: UInt64? = ni
     VoteReply(isPreVote: isPreVote, asked: epoch(asked), epoch: epoch(own ?? asked), isGranted: true)
 }
 
-private func reply(_ asked: UInt64, _ own: UInt64, _ isGranted: Bool, isPreVote: Bool = false, to candidate: UInt32 = 2) -> Election.Action {
-    .send(.voteReply(VoteReply(isPreVote: isPreVote, asked: epoch(asked), epoch: epoch(own), isGranted: isGranted)), to: node(candidate))
+private func reply(_ asked: UInt64, _ own: UInt64, _ isGranted: Bool, isPreVote: Bool = false, to candidate: UInt32 = 2)
+    -> Election.Action
+{
+    .send(
+        .voteReply(VoteReply(isPreVote: isPreVote, asked: epoch(asked), epoch: epoch(own), isGranted: isGranted)),
+        to: node(candidate)
+    )
 }
 
 private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UInt32] = [2, 3]) -> [Election.Action] {
     let request = VoteRequest(
-        kind: kind, epoch: epoch(asked), logEnd: LogEnd(epoch: epoch(1), sequence: 10), stamp: MemberSetStamp(epoch: epoch(1), version: 1))
+        kind: kind,
+        epoch: epoch(asked),
+        logEnd: LogEnd(epoch: epoch(1), sequence: 10),
+        stamp: MemberSetStamp(epoch: epoch(1), version: 1)
+    )
     return others.map { .send(.voteRequest(request), to: node($0)) }
 }
 
@@ -55,7 +81,12 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `a vote is on disk before it is given, and given once an epoch`() {
         var voter = Voter()
         let voted = HardState(epoch: epoch(2), votedFor: node(2))
-        #expect(voter.asked() == [.persist(HardState(epoch: epoch(2))), .follow(leader: nil, epoch(2)), .persist(voted), reply(2, 2, true)])
+        #expect(
+            voter.asked() == [
+                .persist(HardState(epoch: epoch(2))), .follow(leader: nil, epoch(2)), .persist(voted),
+                reply(2, 2, true),
+            ]
+        )
         #expect(voter.asked(by: 3) == [reply(2, 2, false, to: 3)])
         #expect(voter.asked() == [reply(2, 2, true)], "asked again, the same answer")
         var restarted = Voter(hard: voted)
@@ -71,7 +102,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `the epoch of the last entry weighs more than its place`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: LogEnd(epoch: epoch(3), sequence: 5), memberSet: voter.standing.memberSet, isElectable: true)
+        voter.standing = VoterState(
+            logEnd: LogEnd(epoch: epoch(3), sequence: 5),
+            memberSet: voter.standing.memberSet,
+            isElectable: true
+        )
         #expect(voter.asked(in: 4, logEnd: (2, 900)).last == reply(4, 4, false))
         #expect(voter.asked(in: 4, logEnd: (3, 5)).last == reply(4, 4, true))
     }
@@ -79,23 +114,39 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `a log that lost its end votes as the whole one would have, and is not elected`() {
         var voter = Voter()
         voter.standing = VoterState(
-            logEnd: LogEnd(epoch: epoch(1), sequence: 4), acknowledged: LogEnd(epoch: epoch(1), sequence: 10),
-            memberSet: voter.standing.memberSet, isElectable: true)
+            logEnd: LogEnd(epoch: epoch(1), sequence: 4),
+            acknowledged: LogEnd(epoch: epoch(1), sequence: 10),
+            memberSet: voter.standing.memberSet,
+            isElectable: true
+        )
         #expect(voter.asked(.preVote, logEnd: (1, 9)) == [reply(2, 1, false, isPreVote: true)])
         #expect(voter.asked(logEnd: (1, 9)).last == reply(2, 2, false))
         #expect(voter.asked(by: 3, logEnd: (1, 10)).last == reply(2, 2, true, to: 3))
         #expect(voter.tick(9000) == [])
         voter.standing = VoterState(
-            logEnd: LogEnd(epoch: epoch(1), sequence: 10), acknowledged: .unknown, memberSet: voter.standing.memberSet, isElectable: true)
-        #expect(voter.asked(by: 3, in: 3, logEnd: (2, 99)).last == reply(3, 3, false, to: 3), "nobody knows what it acknowledged")
+            logEnd: LogEnd(epoch: epoch(1), sequence: 10),
+            acknowledged: .unknown,
+            memberSet: voter.standing.memberSet,
+            isElectable: true
+        )
+        #expect(
+            voter.asked(by: 3, in: 3, logEnd: (2, 99)).last == reply(3, 3, false, to: 3),
+            "nobody knows what it acknowledged"
+        )
         #expect(voter.tick(19000) == [])
     }
 
     @Test func `an older configuration gets no vote and moves no epoch`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: voter.standing.logEnd, memberSet: memberSet([1, 2, 3], 1, 2), isElectable: true)
+        voter.standing = VoterState(
+            logEnd: voter.standing.logEnd,
+            memberSet: memberSet([1, 2, 3], 1, 2),
+            isElectable: true
+        )
         #expect(
-            voter.asked() == [reply(2, 1, false), .send(.memberSet(voter.standing.memberSet), to: node(2))], "and it is told the later one")
+            voter.asked() == [reply(2, 1, false), .send(.memberSet(voter.standing.memberSet), to: node(2))],
+            "and it is told the later one"
+        )
         #expect(voter.asked(version: 2).last == reply(2, 2, true))
     }
 
@@ -133,7 +184,12 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a witness votes for members of its in-sync set, whatever their logs`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: .start, memberSet: voter.standing.memberSet, isElectable: false, trusted: [node(2)])
+        voter.standing = VoterState(
+            logEnd: .start,
+            memberSet: voter.standing.memberSet,
+            isElectable: false,
+            trusted: [node(2)]
+        )
         #expect(voter.asked(.preVote, by: 3, logEnd: (1, 99)) == [reply(2, 1, false, isPreVote: true, to: 3)])
         #expect(voter.asked(by: 3, logEnd: (1, 99)).last == reply(2, 2, false, to: 3))
         #expect(voter.asked(by: 2, logEnd: (1, 5)).last == reply(2, 2, true))
@@ -141,7 +197,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't serve votes nevertheless`() {
         var voter = Voter()
-        voter.standing = VoterState(logEnd: voter.standing.logEnd, memberSet: voter.standing.memberSet, isElectable: false)
+        voter.standing = VoterState(
+            logEnd: voter.standing.logEnd,
+            memberSet: voter.standing.memberSet,
+            isElectable: false
+        )
         #expect(voter.asked().last == reply(2, 2, true))
         #expect(voter.tick(9000) == [])
     }
@@ -153,7 +213,9 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         #expect(one.tick(999) == [])
         #expect(one.tick(2000) == requests(.preVote, 2))
         #expect(
-            one.answered(by: 2, granted(2, isPreVote: true, own: 1)) == [.persist(HardState(epoch: epoch(2), votedFor: node(1)))] + requests(.vote, 2)
+            one.answered(by: 2, granted(2, isPreVote: true, own: 1)) == [
+                .persist(HardState(epoch: epoch(2), votedFor: node(1)))
+            ] + requests(.vote, 2)
         )
         #expect(one.answered(by: 3, granted(2)) == [.lead(epoch(2))])
         #expect(one.election.leader == node(1))
@@ -162,11 +224,19 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't apply stands when all others had their turn, and then like any other`() {
         var one = Voter()
-        one.standing = VoterState(logEnd: one.standing.logEnd, memberSet: one.standing.memberSet, isElectable: true, campaignsLast: true)
+        one.standing = VoterState(
+            logEnd: one.standing.logEnd,
+            memberSet: one.standing.memberSet,
+            isElectable: true,
+            campaignsLast: true
+        )
         _ = one.election.recordLeaderContact(node(3), epoch: epoch(1), nowMs: 100)
         #expect(one.tick(one.election.electionDeadlineMs) == [.follow(leader: nil, epoch(1))])
         #expect(one.election.electionDeadlineMs >= 100 + 2 * timeoutMs)
-        #expect(one.asked(.preVote, nowMs: one.election.electionDeadlineMs) == [reply(2, 1, true, isPreVote: true)], "others have its vote")
+        #expect(
+            one.asked(.preVote, nowMs: one.election.electionDeadlineMs) == [reply(2, 1, true, isPreVote: true)],
+            "others have its vote"
+        )
         #expect(one.tick(one.election.electionDeadlineMs) == requests(.preVote, 2))
         #expect(one.tick(one.election.electionDeadlineMs) == requests(.preVote, 2), "it may be the one that has all")
         _ = one.election.recordLeaderContact(node(3), epoch: epoch(1), nowMs: 9000)
@@ -199,7 +269,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         _ = one.answered(by: 2, granted(2, isPreVote: true, own: 1))
-        one.standing = VoterState(logEnd: one.standing.logEnd, memberSet: memberSet([1, 2, 3, 4], 1, 2), isElectable: true)
+        one.standing = VoterState(
+            logEnd: one.standing.logEnd,
+            memberSet: memberSet([1, 2, 3, 4], 1, 2),
+            isElectable: true
+        )
         #expect(one.answered(by: 2, granted(2)) == [])
         #expect(!one.election.isLeader)
     }
@@ -216,7 +290,10 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
             var one = Voter()
             let members = [member(1, kind), member(2), member(3)]
             one.standing = VoterState(
-                logEnd: .start, memberSet: MemberSet(stamp: memberSet([1]).stamp, members: members), isElectable: true)
+                logEnd: .start,
+                memberSet: MemberSet(stamp: memberSet([1]).stamp, members: members),
+                isElectable: true
+            )
             #expect(one.tick(2000) == [])
         }
     }
@@ -225,7 +302,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         _ = one.answered(by: 2, granted(2, isPreVote: true, own: 1))
-        #expect(one.election.recordLeaderContact(node(3), epoch: epoch(2), nowMs: 2010) == [.follow(leader: node(3), epoch(2))])
+        #expect(
+            one.election.recordLeaderContact(node(3), epoch: epoch(2), nowMs: 2010) == [
+                .follow(leader: node(3), epoch(2))
+            ]
+        )
         #expect(one.answered(by: 2, granted(2)) == [])
     }
 
@@ -241,7 +322,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         let refusal = VoteReply(isPreVote: true, asked: epoch(2), epoch: epoch(7), isGranted: false)
-        #expect(one.answered(by: 2, refusal).prefix(2) == [.persist(HardState(epoch: epoch(7))), .follow(leader: nil, epoch(7))])
+        #expect(
+            one.answered(by: 2, refusal).prefix(2) == [
+                .persist(HardState(epoch: epoch(7))), .follow(leader: nil, epoch(7)),
+            ]
+        )
         #expect(one.tick(4000) == requests(.preVote, 8))
     }
 }
@@ -249,7 +334,11 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 @Suite struct FollowerTests {
     @Test func `heartbeats put the election off`() {
         var one = Voter()
-        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 900) == [.follow(leader: node(2), epoch(1))])
+        #expect(
+            one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 900) == [
+                .follow(leader: node(2), epoch(1))
+            ]
+        )
         #expect(one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 1800) == [])
         #expect(one.tick(2799) == [])
         #expect(one.tick(3800) == [.follow(leader: nil, epoch(1))] + requests(.preVote, 2))
@@ -265,8 +354,10 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         #expect(
             one.election.recordLeaderContact(node(2), epoch: epoch(5), nowMs: 10) == [
-                .persist(HardState(epoch: epoch(5))), .follow(leader: nil, epoch(5)), .follow(leader: node(2), epoch(5)),
-            ])
+                .persist(HardState(epoch: epoch(5))), .follow(leader: nil, epoch(5)),
+                .follow(leader: node(2), epoch(5)),
+            ]
+        )
     }
 
     @Test func `a leader that is gone is replaced after a short pause`() {
@@ -280,23 +371,38 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a leader asks one to stand at once`() {
         var one = Voter()
-        #expect(one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing) == [], "it is not the leader")
+        #expect(
+            one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing) == [],
+            "it is not the leader"
+        )
         _ = one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
         #expect(
             one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing)
-                == [.follow(leader: nil, epoch(1)), .persist(HardState(epoch: epoch(2), votedFor: node(1)))] + requests(.handOver, 2))
+                == [.follow(leader: nil, epoch(1)), .persist(HardState(epoch: epoch(2), votedFor: node(1)))]
+                + requests(.handOver, 2)
+        )
     }
 
     @Test func `only the round of a transfer repeats an unanswered request`() {
         var one = Voter()
         func request(_ kind: VoteRequest.Kind, in asked: UInt64 = 2) -> VoteRequest {
-            VoteRequest(kind: kind, epoch: epoch(asked), logEnd: one.standing.logEnd, stamp: one.standing.memberSet.stamp)
+            VoteRequest(
+                kind: kind,
+                epoch: epoch(asked),
+                logEnd: one.standing.logEnd,
+                stamp: one.standing.memberSet.stamp
+            )
         }
         _ = one.election.campaignNow(nowMs: 100, standing: one.standing)
         let endMs = one.election.electionDeadlineMs
-        #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: endMs - 1) == requests(.handOver, 2, to: [2]))
+        #expect(
+            one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: endMs - 1)
+                == requests(.handOver, 2, to: [2])
+        )
         #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: endMs) == [])
-        for other in [request(.vote), request(.handOver, in: 1)] { #expect(one.election.receivedNoReply(to: other, from: node(2), nowMs: 200) == []) }
+        for other in [request(.vote), request(.handOver, in: 1)] {
+            #expect(one.election.receivedNoReply(to: other, from: node(2), nowMs: 200) == [])
+        }
         _ = one.answered(by: 3, granted(2))
         #expect(one.election.receivedNoReply(to: request(.handOver), from: node(2), nowMs: 200) == [])
     }
@@ -306,7 +412,9 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         _ = target.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
         _ = target.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: target.standing)
         #expect(target.tick(99 + timeoutMs) == [], "the vote may take as long as any request")
-        #expect(target.election.isTransferUnfinished(nowMs: 60_099) && !target.election.isTransferUnfinished(nowMs: 60_100))
+        #expect(
+            target.election.isTransferUnfinished(nowMs: 60_099) && !target.election.isTransferUnfinished(nowMs: 60_100)
+        )
         _ = target.answered(by: 2, granted(2))
         #expect(!target.election.isTransferUnfinished(nowMs: 2000))
 
@@ -360,15 +468,19 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         #expect(one.election.observeEpoch(epoch(2), nowMs: 2010) == [])
         #expect(
             one.election.observeEpoch(epoch(3), nowMs: 2010) == [
-                .stopLeading(epoch(2), .newerEpoch(epoch(3))), .persist(HardState(epoch: epoch(3))), .follow(leader: nil, epoch(3)),
-            ])
+                .stopLeading(epoch(2), .newerEpoch(epoch(3))), .persist(HardState(epoch: epoch(3))),
+                .follow(leader: nil, epoch(3)),
+            ]
+        )
     }
 
     @Test func `a leader does not help to replace itself, but in a switch`() {
         var one = Voter()
         _ = one.win()
         #expect(one.asked(in: 3, nowMs: 2010) == [reply(3, 2, false)])
-        #expect(one.election.transferLeadership(to: node(2), nowMs: 2000) == [.send(.timeoutNow(epoch(2)), to: node(2))])
+        #expect(
+            one.election.transferLeadership(to: node(2), nowMs: 2000) == [.send(.timeoutNow(epoch(2)), to: node(2))]
+        )
         let actions = one.asked(.handOver, in: 3, nowMs: 2010)
         #expect(actions.first == .stopLeading(epoch(2), .newerEpoch(epoch(3))))
         #expect(actions.last == reply(3, 3, true))
@@ -385,6 +497,10 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `two leaders of one epoch are none`() {
         var one = Voter()
         _ = one.win()
-        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(2), nowMs: 2010) == [.stopLeading(epoch(2), .otherLeader(node(2)))])
+        #expect(
+            one.election.recordLeaderContact(node(2), epoch: epoch(2), nowMs: 2010) == [
+                .stopLeading(epoch(2), .otherLeader(node(2)))
+            ]
+        )
     }
 }

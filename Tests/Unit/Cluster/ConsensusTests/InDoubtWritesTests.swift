@@ -21,5 +21,7 @@ import Testing
         #expect(InDoubtWrites(upTo: at(1, 1, 12), history(12), .all) == .kept, "commits wait for nobody")
     }
 
-    @Test func `a database that wrote nothing starts as it is`() { #expect(InDoubtWrites(upTo: nil, history(10), .upTo(.start)) == .kept) }
+    @Test func `a database that wrote nothing starts as it is`() {
+        #expect(InDoubtWrites(upTo: nil, history(10), .upTo(.start)) == .kept)
+    }
 }

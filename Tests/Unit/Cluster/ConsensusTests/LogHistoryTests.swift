@@ -100,8 +100,14 @@ private func history(_ entries: [(UInt64, UInt32, UInt64)], isComplete: Bool = t
     @Test func `a log that lost its end is whole with all that its leader had, and an entry of that one's epoch`() {
         var tail = LostTailRecovery()
         #expect(tail.hasRecovered(leaderEnd: at(3, 2, 9), epoch: epoch(3), durable: at(1, 1, 8)) == false)
-        #expect(tail.hasRecovered(leaderEnd: at(3, 2, 99), epoch: epoch(3), durable: at(3, 2, 9)) == true, "what came later is nothing that it lost")
+        #expect(
+            tail.hasRecovered(leaderEnd: at(3, 2, 99), epoch: epoch(3), durable: at(3, 2, 9)) == true,
+            "what came later is nothing that it lost"
+        )
         tail.linkEnded()
-        #expect(tail.hasRecovered(leaderEnd: at(1, 1, 8), epoch: epoch(3), durable: at(1, 1, 8)) == false, "the marker is not there yet")
+        #expect(
+            tail.hasRecovered(leaderEnd: at(1, 1, 8), epoch: epoch(3), durable: at(1, 1, 8)) == false,
+            "the marker is not there yet"
+        )
     }
 }

@@ -29,7 +29,10 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         (list([named(1, "u1", .witness), named(2, "u2")]), .ownOfOtherKind(node(1), listedAsWitness: true)),
     ]
 
-    @Test(arguments: faulty) func `a list that no cluster comes to by its rules is known`(list: MemberList, fault: MemberListError) {
+    @Test(arguments: faulty) func `a list that no cluster comes to by its rules is known`(
+        list: MemberList,
+        fault: MemberListError
+    ) {
         #expect(list.validationError(for: Self.own) == fault)
     }
 
@@ -37,11 +40,19 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         let whole = list([named(1, "u1"), named(2, "u2", .learner), named(4, "u4", .witness)], removed: [Self.gone])
         #expect(whole.validationError(for: Self.own) == nil)
         #expect(whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: true)) == nil)
-        #expect(whole.validationError(for: NodeIdentity(id: node(3), uuid: "u3", isWitness: false)) == nil, "a removed node knows that it is")
+        #expect(
+            whole.validationError(for: NodeIdentity(id: node(3), uuid: "u3", isWitness: false)) == nil,
+            "a removed node knows that it is"
+        )
         #expect(MemberList.unknown.validationError(for: NodeIdentity(id: nil, uuid: "u9", isWitness: false)) == nil)
         #expect(
-            whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false)) == .ownOfOtherKind(node(4), listedAsWitness: true))
-        #expect(whole.validationError(for: NodeIdentity(id: nil, uuid: "u2", isWitness: false)) == .ownUnderOtherID(node(2), own: nil))
+            whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false))
+                == .ownOfOtherKind(node(4), listedAsWitness: true)
+        )
+        #expect(
+            whole.validationError(for: NodeIdentity(id: nil, uuid: "u2", isWitness: false))
+                == .ownUnderOtherID(node(2), own: nil)
+        )
     }
 }
 
@@ -53,7 +64,9 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     }
 
     /// What the master, node 1, knows: all hold all there is.
-    private func facts(copies: Int = 1, voters: Set<NodeID> = [node(1)], acked: [NodeID] = []) -> MemberChanges.ClusterView {
+    private func facts(copies: Int = 1, voters: Set<NodeID> = [node(1)], acked: [NodeID] = [])
+        -> MemberChanges.ClusterView
+    {
         var quorum = QuorumTracker(own: node(1), voters: voters, copies: copies, watermark: .start)
         _ = quorum.masterSynced(to: at(1, 1, 5))
         for id in acked { _ = quorum.acked(by: id, to: at(1, 1, 5)) }
@@ -85,17 +98,38 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `the master's id and folder are refused to others`() {
         var (changes, _) = founded()
-        #expect(throws: MembershipRefusal.idTaken(node(1), by: "n1:5000")) { try changes.admit(applicant("a", wanted: 1), facts()) }
+        #expect(throws: MembershipRefusal.idTaken(node(1), by: "n1:5000")) {
+            try changes.admit(applicant("a", wanted: 1), facts())
+        }
         #expect(throws: MembershipRefusal.isMaster) { try changes.admit(applicant("u1", wanted: 1), facts()) }
-        #expect(throws: MembershipRefusal.noSuchID(.unassigned)) { try changes.admit(applicant("a", wanted: 255), facts()) }
+        #expect(throws: MembershipRefusal.noSuchID(.unassigned)) {
+            try changes.admit(applicant("a", wanted: 255), facts())
+        }
     }
 
-    @Test func `without elections too, a new master removes no voter before its own disk has the log that it inherited`() throws {
+    @Test
+    func `without elections too, a new master removes no voter before its own disk has the log that it inherited`()
+        throws
+    {
         let two = list([named(1, "u1"), named(2, "u2")])
-        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: .first, list: two, rules: rules, marker: at(1, 1, 6))
+        var (changes, _) = MemberChanges.start(
+            own: named(1, "u1"),
+            epoch: .first,
+            list: two,
+            rules: rules,
+            marker: at(1, 1, 6)
+        )
         // The other node is gone, so the epoch's first entry cannot reach the two copies that a commit needs.
-        var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2)], copies: 2, watermark: .start, epochStart: 6)
-        func view() -> MemberChanges.ClusterView { MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(1, 1, 5), present: []) }
+        var quorum = QuorumTracker(
+            own: node(1),
+            voters: [node(1), node(2)],
+            copies: 2,
+            watermark: .start,
+            epochStart: 6
+        )
+        func view() -> MemberChanges.ClusterView {
+            MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(1, 1, 5), present: [])
+        }
         _ = quorum.masterSynced(to: at(1, 1, 5))
         #expect(throws: MembershipRefusal.notYet(.epochNotCommitted)) { try changes.remove(node(2), view()) }
         _ = quorum.masterSynced(to: at(1, 1, 6))
@@ -107,7 +141,9 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         _ = try changes.admit(applicant("a"), facts())
         _ = try changes.remove(node(2), facts())
         #expect(throws: MembershipRefusal.removed(node(2))) { try changes.admit(applicant("a"), facts()) }
-        #expect(throws: MembershipRefusal.idTaken(node(2), by: "host-a:7001")) { try changes.admit(applicant("b", wanted: 2), facts()) }
+        #expect(throws: MembershipRefusal.idTaken(node(2), by: "host-a:7001")) {
+            try changes.admit(applicant("b", wanted: 2), facts())
+        }
         #expect(try changes.admit(applicant("b"), facts()).0.id == node(3))
         #expect(throws: MembershipRefusal.unknownNode(node(1))) { try changes.remove(node(1), facts()) }
     }
@@ -120,7 +156,11 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(changes.list.memberSet.dataVoters == two.sorted())
 
         let three = two.union([node(3)])
-        #expect(try changes.promote(node(3), facts(voters: two, acked: [node(2), node(3)])) == [.requireCopies(voters: three, copies: 2)])
+        #expect(
+            try changes.promote(node(3), facts(voters: two, acked: [node(2), node(3)])) == [
+                .requireCopies(voters: three, copies: 2)
+            ]
+        )
         #expect(changes.list.memberSet.dataVoters == two.sorted(), "not before it counts")
         let counted = facts(copies: 2, voters: three, acked: [node(2), node(3)])
         #expect(try changes.promote(node(3), counted) == [.install(changes.list), .distributeList])
@@ -138,7 +178,13 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `nodes that all moved are let in before enough of them have the list`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
+        var (changes, _) = MemberChanges.start(
+            own: named(1, "u1"),
+            epoch: epoch(2),
+            list: three,
+            rules: rules,
+            marker: at(2, 1, 5)
+        )
         let before = facts(copies: 2, voters: [node(1), node(2), node(3)])
         for (uuid, id) in [("u2", node(2)), ("u3", node(3))] {
             let member = try changes.admit(applicant(uuid), before).0
@@ -147,9 +193,19 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.admit(applicant("u4"), before) }
     }
 
-    @Test func `no node is taken out that the rest could not do without, and that it is out counts once enough have the list`() throws {
+    @Test
+    func
+        `no node is taken out that the rest could not do without, and that it is out counts once enough have the list`()
+        throws
+    {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(1, 1, 5))
+        var (changes, _) = MemberChanges.start(
+            own: named(1, "u1"),
+            epoch: epoch(2),
+            list: three,
+            rules: rules,
+            marker: at(1, 1, 5)
+        )
         changes.recordInstallation(by: node(2), changes.list.memberSet.stamp)
         let facts = facts(copies: 2, voters: [node(1), node(2), node(3)], acked: [node(2)])
         #expect(throws: MembershipRefusal.tooFewLeft(away: [node(3)])) { try changes.remove(node(2), facts) }
@@ -161,8 +217,20 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `a list that ends elections counts as before until all that vote have it`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
-        var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2), node(3)], copies: 2, watermark: .start, epochStart: 5)
+        var (changes, _) = MemberChanges.start(
+            own: named(1, "u1"),
+            epoch: epoch(2),
+            list: three,
+            rules: rules,
+            marker: at(2, 1, 5)
+        )
+        var quorum = QuorumTracker(
+            own: node(1),
+            voters: [node(1), node(2), node(3)],
+            copies: 2,
+            watermark: .start,
+            epochStart: 5
+        )
         _ = quorum.masterSynced(to: at(2, 1, 5))
         _ = quorum.acked(by: node(2), to: at(2, 1, 5))
         let facts = MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(2, 1, 5), present: [node(2)])
@@ -181,14 +249,26 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(changes.list.memberSet.voters == [node(1)])
     }
 
-    @Test func `a node leads unelected that founds its cluster, or leads one that does not elect and can't have chosen another`() {
+    @Test
+    func
+        `a node leads unelected that founds its cluster, or leads one that does not elect and can't have chosen another`()
+    {
         func leads(
-            _ members: [UInt32], isBootstrapNode: Bool = false, wrote: Bool = false, lacks: Bool = false, elect: Bool = false,
+            _ members: [UInt32],
+            isBootstrapNode: Bool = false,
+            wrote: Bool = false,
+            lacks: Bool = false,
+            elect: Bool = false,
             hardState: HardState = .initial
         ) -> Bool {
             let start = UnelectedLeadership(
-                isBootstrapNode: isBootstrapNode, wrote: wrote, hardState: hardState, mayLackWhatItSent: lacks, othersMayElect: elect,
-                isUnsettled: false)
+                isBootstrapNode: isBootstrapNode,
+                wrote: wrote,
+                hardState: hardState,
+                mayLackWhatItSent: lacks,
+                othersMayElect: elect,
+                isUnsettled: false
+            )
             return start.isAllowed(node(1), members.isEmpty ? .unknown : memberSet(members), rules)
         }
         #expect(leads([], isBootstrapNode: true) && leads([1], isBootstrapNode: true))
@@ -197,20 +277,35 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(!leads([1, 2], wrote: true, lacks: true) && !leads([1, 2], wrote: true, elect: true))
         #expect(!leads([2, 3], isBootstrapNode: true, wrote: true), "it was taken out")
         #expect(leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4), votedFor: node(1))))
-        #expect(!leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4), votedFor: node(2))), "that epoch is the other's")
+        #expect(
+            !leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4), votedFor: node(2))),
+            "that epoch is the other's"
+        )
         #expect(!leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4))))
     }
 
     @Test func `an elected leader takes the list over under its own stamp`() {
         let old = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        let (changes, actions) = MemberChanges.start(own: named(2, "u2"), epoch: epoch(4), list: old, rules: rules, marker: at(4, 2, 9))
+        let (changes, actions) = MemberChanges.start(
+            own: named(2, "u2"),
+            epoch: epoch(4),
+            list: old,
+            rules: rules,
+            marker: at(4, 2, 9)
+        )
         #expect(changes.list == old.with(old.memberSet.restamped(in: epoch(4))))
         #expect(actions == [.install(changes.list), .distributeList])
     }
 
     @Test func `a master that is elsewhere now says so in its list`() {
         let moved = Member(id: node(1), uuid: "u1", address: NodeAddress(host: "new", port: 1), kind: .voter)
-        let (changes, actions) = MemberChanges.start(own: moved, epoch: .first, list: list([named(1, "u1")]), rules: rules, marker: .start)
+        let (changes, actions) = MemberChanges.start(
+            own: moved,
+            epoch: .first,
+            list: list([named(1, "u1")]),
+            rules: rules,
+            marker: .start
+        )
         #expect(changes.list.memberSet.members == [moved] && actions.count == 2)
         let (_, none) = MemberChanges.start(own: moved, epoch: .first, list: changes.list, rules: rules, marker: .start)
         #expect(none.isEmpty)

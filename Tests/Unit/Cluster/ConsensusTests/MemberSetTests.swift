@@ -5,7 +5,9 @@ import Testing
 @Suite struct MemberSetTests {
     @Test func `voters and witnesses make the majority, learners don't`() {
         let mixed = MemberSet(
-            stamp: memberSet([]).stamp, members: [member(4, .learner), member(3, .witness), member(2), member(1)])
+            stamp: memberSet([]).stamp,
+            members: [member(4, .learner), member(3, .witness), member(2), member(1)]
+        )
         #expect(mixed.voters == [node(1), node(2), node(3)] && mixed.dataVoters == [node(1), node(2)])
         #expect(mixed.majoritySize == 2)
         #expect(mixed.isMajority([node(1), node(3)]) && !mixed.isMajority([node(1), node(4)]))
@@ -36,7 +38,13 @@ import Testing
     }
 
     private func quorum(_ acked: Position? = nil) -> QuorumTracker {
-        var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2), node(3)], copies: 2, watermark: .start, epochStart: 10)
+        var quorum = QuorumTracker(
+            own: node(1),
+            voters: [node(1), node(2), node(3)],
+            copies: 2,
+            watermark: .start,
+            epochStart: 10
+        )
         _ = quorum.masterSynced(to: at(2, 1, 20))
         if let acked { _ = quorum.acked(by: node(2), to: acked) }
         return quorum
@@ -69,7 +77,9 @@ import Testing
         _ = try machine.propose(four(.learner), quorum: counted, logEnd: at(2, 1, 20))
         for number in [1, 2] as [UInt32] { machine.recordInstallation(by: node(number), machine.memberSet.stamp) }
         #expect(machine.reasonToWait(counted) == .logNotCommitted)
-        #expect(throws: Reconfiguration.Refusal.logNotCommitted) { try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) }
+        #expect(throws: Reconfiguration.Refusal.logNotCommitted) {
+            try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20))
+        }
         _ = counted.acked(by: node(3), to: at(2, 1, 20))
         let next = MemberSet(stamp: MemberSetStamp(epoch: epoch(2), version: 7), members: four())
         #expect(try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) == [.install(next), .send(next)])
@@ -78,7 +88,11 @@ import Testing
     /// Of these, all of which have it.
     private func begun(_ members: [Member]) -> Reconfiguration {
         var (machine, _) = Reconfiguration.start(
-            own: node(1), epoch: epoch(2), marker: marker, memberSet: MemberSet(stamp: memberSet([]).stamp, members: members))
+            own: node(1),
+            epoch: epoch(2),
+            marker: marker,
+            memberSet: MemberSet(stamp: memberSet([]).stamp, members: members)
+        )
         for member in members { machine.recordInstallation(by: member.id, machine.memberSet.stamp) }
         return machine
     }
@@ -88,21 +102,29 @@ import Testing
         let counted = quorum(marker)
         for other in [[member(1), member(3, .witness)], [member(1), member(2), member(3)], members + [member(4)]] {
             var machine = begun(members)
-            #expect(throws: Reconfiguration.Refusal.blockedByWitness) { try machine.propose(other, quorum: counted, logEnd: marker) }
+            #expect(throws: Reconfiguration.Refusal.blockedByWitness) {
+                try machine.propose(other, quorum: counted, logEnd: marker)
+            }
         }
         var machine = begun(members)
         #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) {
             try machine.propose([member(1), member(2), member(4, .witness)], quorum: counted, logEnd: marker)
         }
-        #expect(throws: Never.self) { try machine.propose(members + [member(5, .learner)], quorum: counted, logEnd: marker) }
+        #expect(throws: Never.self) {
+            try machine.propose(members + [member(5, .learner)], quorum: counted, logEnd: marker)
+        }
     }
 
     @Test func `a witness comes to an even number of data nodes`() {
         let counted = quorum(marker)
         var two = begun([member(1), member(2)])
-        #expect(throws: Never.self) { try two.propose([member(1), member(2), member(4, .witness)], quorum: counted, logEnd: marker) }
+        #expect(throws: Never.self) {
+            try two.propose([member(1), member(2), member(4, .witness)], quorum: counted, logEnd: marker)
+        }
         var three = begun([member(1), member(2), member(3)])
-        #expect(throws: Reconfiguration.Refusal.witnessNeedsEvenVoters) { try three.propose(four(.witness), quorum: counted, logEnd: marker) }
+        #expect(throws: Reconfiguration.Refusal.witnessNeedsEvenVoters) {
+            try three.propose(four(.witness), quorum: counted, logEnd: marker)
+        }
     }
 
     @Test func `a witness goes when each majority of the others meets the in-sync set`() {
@@ -115,17 +137,23 @@ import Testing
             try three.propose([member(1), member(2), member(3)], quorum: counted, logEnd: marker)
         }
         _ = counted.configure(voters: [node(1), node(2)], copies: 2)
-        #expect(throws: Never.self) { try three.propose([member(1), member(2), member(3)], quorum: counted, logEnd: marker) }
+        #expect(throws: Never.self) {
+            try three.propose([member(1), member(2), member(3)], quorum: counted, logEnd: marker)
+        }
     }
 
     @Test func `more than one voter at a time is refused, and so is none`() {
         var (machine, _) = begun()
         for number in [1, 2] as [UInt32] { machine.recordInstallation(by: node(number), machine.memberSet.stamp) }
         let counted = quorum(marker)
-        #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) { try machine.propose([member(1)], quorum: counted, logEnd: marker) }
+        #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) {
+            try machine.propose([member(1)], quorum: counted, logEnd: marker)
+        }
         #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) {
             try machine.propose([member(1), member(2), member(4)], quorum: counted, logEnd: marker)
         }
-        #expect(throws: Reconfiguration.Refusal.noVoterLeft) { try machine.propose([member(1, .learner)], quorum: counted, logEnd: marker) }
+        #expect(throws: Reconfiguration.Refusal.noVoterLeft) {
+            try machine.propose([member(1, .learner)], quorum: counted, logEnd: marker)
+        }
     }
 }

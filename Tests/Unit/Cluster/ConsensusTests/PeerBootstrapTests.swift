@@ -7,7 +7,8 @@ struct PeerBootstrapTests {
     }
 
     @Test(arguments: [
-        (BootstrapSimulation.Defect.majoritySuffices, UInt64(445)), (.anyNodeFounds, 2), (.joiningNodeSaysEmpty, 332), (.oneRoundSuffices, 5711),
+        (BootstrapSimulation.Defect.majoritySuffices, UInt64(445)), (.anyNodeFounds, 2), (.joiningNodeSaysEmpty, 332),
+        (.oneRoundSuffices, 5711),
     ])
     func `each part of the rule is needed`(defect: BootstrapSimulation.Defect, seed: UInt64) {
         #expect(BootstrapSimulation.run(seed: seed, defect: defect)?.hasPrefix("two clusters") == true)

@@ -3,28 +3,53 @@ import Consensus
 import Testing
 
 @Suite struct QuorumPolicyTests {
-    private func rules(_ acks: CommitAcks) -> ElectionRules { ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks) }
+    private func rules(_ acks: CommitAcks) -> ElectionRules {
+        ElectionRules(isAutomatic: true, mayLoseWrites: false, acks: acks)
+    }
 
     private func changes(_ count: UInt32, _ acks: CommitAcks) -> MemberChanges {
         let memberSet = MemberSet(
-            stamp: MemberSetStamp(epoch: .first, version: 1), members: (1...count).map { member($0) }, policy: QuorumPolicy(acks: [acks]))
-        return MemberChanges.start(own: member(1), epoch: .first, list: MemberList(memberSet), rules: rules(acks), marker: .start).0
+            stamp: MemberSetStamp(epoch: .first, version: 1),
+            members: (1...count).map { member($0) },
+            policy: QuorumPolicy(acks: [acks])
+        )
+        return MemberChanges.start(
+            own: member(1),
+            epoch: .first,
+            list: MemberList(memberSet),
+            rules: rules(acks),
+            marker: .start
+        ).0
     }
 
     /// The master has acknowledged nine writes, and its slaves store this many.
-    private func view(wanting acks: CommitAcks, stored: [UInt64], isServing: Bool = true, present: [UInt32] = []) -> MemberChanges.ClusterView {
-        var quorum = QuorumTracker(own: node(1), voters: Set((1...UInt32(stored.count + 1)).map(node)), copies: 2, watermark: at(1, 1, 9))
+    private func view(wanting acks: CommitAcks, stored: [UInt64], isServing: Bool = true, present: [UInt32] = [])
+        -> MemberChanges.ClusterView
+    {
+        var quorum = QuorumTracker(
+            own: node(1),
+            voters: Set((1...UInt32(stored.count + 1)).map(node)),
+            copies: 2,
+            watermark: at(1, 1, 9)
+        )
         _ = quorum.masterSynced(to: at(1, 1, 9))
         for (id, sequence) in zip(2..., stored) { _ = quorum.acked(by: node(UInt32(id)), to: at(1, 1, sequence)) }
         return MemberChanges.ClusterView(
-            rules: rules(acks), quorum: quorum, logEnd: at(1, 1, 9), present: Set(present.map(node)), isServing: isServing)
+            rules: rules(acks),
+            quorum: quorum,
+            logEnd: at(1, 1, 9),
+            present: Set(present.map(node)),
+            isServing: isServing
+        )
     }
 
     @Test func `elections begin only when the earlier writes have a majority too`() throws {
         var changes = changes(3, .slaves(0))
         #expect(!rules(.majority).allowsElections(changes.list.memberSet))
         _ = try changes.reviewAcks(view(wanting: .majority, stored: [5, 5]))
-        #expect(changes.requiredCopies(rules(.majority)) == 2 && !rules(.majority).allowsElections(changes.list.memberSet))
+        #expect(
+            changes.requiredCopies(rules(.majority)) == 2 && !rules(.majority).allowsElections(changes.list.memberSet)
+        )
         #expect(try changes.reviewAcks(view(wanting: .majority, stored: [5, 8])) == [])
         #expect(try changes.reviewAcks(view(wanting: .majority, stored: [5, 9], isServing: false)) == [])
         _ = try changes.reviewAcks(view(wanting: .majority, stored: [5, 9]))
@@ -62,14 +87,21 @@ import Testing
         _ = try changes.setVote(of: node(4), to: false, facts)
         for id in 2...3 { changes.recordInstallation(by: node(UInt32(id)), changes.list.memberSet.stamp) }
         #expect(try changes.promote(node(4), facts) == [] && changes.list.memberSet.voters.count == 3)
-        let forced = changes.list.forcing(try #require(WriterID(epoch: epoch(2), node: node(4))), firstEpochAtRisk: .first, nowUnixMs: 0)
+        let forced = changes.list.forcing(
+            try #require(WriterID(epoch: epoch(2), node: node(4))),
+            firstEpochAtRisk: .first,
+            nowUnixMs: 0
+        )
         #expect(forced.memberSet.policy == QuorumPolicy(acks: [.automatic]))
     }
 
     @Test func `earlier releases skip the words of a policy`() {
         let policy = QuorumPolicy(acks: [.slaves(0), .majority], nonVoters: [node(4), node(5)])
         let stamp = (["3", "7"] + policy.words).joined(separator: ".")
-        #expect(QuorumPolicy(words: stamp.split(separator: ".")) == policy && MemberSetStamp(text: stamp)?.description == "3.7")
+        #expect(
+            QuorumPolicy(words: stamp.split(separator: ".")) == policy
+                && MemberSetStamp(text: stamp)?.description == "3.7"
+        )
         #expect(QuorumPolicy(words: ["acks-all"]) == nil)
     }
 
@@ -80,7 +112,9 @@ import Testing
             return machine.roundEnded(answers)
         }
         #expect(decision(earlier: 0, votes: false, [.empty(process: 2), .empty(process: 3)]) == .wait)
-        #expect(decision(earlier: 1, votes: true, [.empty(process: 1, votes: false), .empty(process: 3)]) == .bootstrap)
+        #expect(
+            decision(earlier: 1, votes: true, [.empty(process: 1, votes: false), .empty(process: 3)]) == .bootstrap
+        )
         #expect(decision(earlier: 2, votes: true, [.empty(process: 1, votes: false), .empty(process: 2)]) == .wait)
     }
 }

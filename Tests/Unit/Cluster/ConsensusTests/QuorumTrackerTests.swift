@@ -48,7 +48,13 @@ private func tracker(_ voters: [UInt32] = [1, 2, 3], copies: Int = 2, from marke
     }
 
     @Test func `voters that are too few to commit may still change the membership, once all store the log`() {
-        var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2), node(3)], copies: 4, watermark: .start, epochStart: 20)
+        var quorum = QuorumTracker(
+            own: node(1),
+            voters: [node(1), node(2), node(3)],
+            copies: 4,
+            watermark: .start,
+            epochStart: 20
+        )
         _ = quorum.masterSynced(to: at(2, 1, 20))
         _ = quorum.acked(by: node(2), to: at(2, 1, 20))
         #expect(!quorum.allVotersStoreEpochStart && !quorum.isStoredByQuorum(at(2, 1, 20)))

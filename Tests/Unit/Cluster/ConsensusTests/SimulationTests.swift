@@ -11,19 +11,25 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
         var sum = SimulationOutcome()
         for seed in part * 100..<part * 100 + 100 {
             let outcome = run(seed, steps: 500)
-            if let violation = outcome.violation { Issue.record("seed \(seed), after \(outcome.events) events: \(violation)") }
+            if let violation = outcome.violation {
+                Issue.record("seed \(seed), after \(outcome.events) events: \(violation)")
+            }
             sum.add(outcome)
         }
         #expect(
-            sum.elections > 100 && sum.acknowledged > 1000 && sum.reads > 100 && sum.crashes > 100 && sum.configurationChanges > 0,
-            "something happened at all")
+            sum.elections > 100 && sum.acknowledged > 1000 && sum.reads > 100 && sum.crashes > 100
+                && sum.configurationChanges > 0,
+            "something happened at all"
+        )
     }
 
     private func runSeeds(_ scenario: Scenario, count: UInt64, steps: Int) -> SimulationOutcome {
         var sum = SimulationOutcome()
         for seed in 0..<count {
             let outcome = SimulatedCluster(SimulationOptions(seed: seed, steps: steps, scenario: scenario)).run()
-            if let violation = outcome.violation { Issue.record("seed \(seed), after \(outcome.events) events: \(violation)") }
+            if let violation = outcome.violation {
+                Issue.record("seed \(seed), after \(outcome.events) events: \(violation)")
+            }
             sum.add(outcome)
         }
         return sum
@@ -57,7 +63,8 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
     }
 }
 
-/// A check that never fails may be none: each of these rules is broken on purpose, and that is noticed within 1,000 seeds.
+/// A check that never fails may be none: each of these rules is broken on purpose, and that is noticed within 1,000
+/// seeds.
 @Suite struct BrokenRuleTests {
     @Test(arguments: BrokenRule.allCases) func `a broken rule is noticed`(_ rule: BrokenRule) {
         #expect((1...1000).contains { run($0, steps: 2000, rule).violation != nil })

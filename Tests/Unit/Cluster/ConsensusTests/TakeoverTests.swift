@@ -35,7 +35,8 @@ import Testing
         #expect(takeover.phase == .applying)
     }
 
-    @Test func `what a deposed master's database wrote is taken back, and one that wrote nothing follows again`() throws {
+    @Test func `what a deposed master's database wrote is taken back, and one that wrote nothing follows again`() throws
+    {
         #expect(try takeover(.shipping).isDatabaseStillSlave && takeover(.applying).isDatabaseStillSlave)
         #expect(try !takeover(.opening).isDatabaseStillSlave && !takeover(.serving).isDatabaseStillSlave)
     }
@@ -67,7 +68,9 @@ import Testing
 
     @Test func `a heartbeat counts that a majority has answered, the leader counted`() {
         let answered: [NodeID: UInt64] = [node(2): 7, node(3): 5, node(4): 9, node(5): 0]
-        func newest(_ voters: [UInt32]) -> UInt64 { memberSet(voters).newestMajorityHeartbeat(to: node(1), sent: 9) { answered[$0] ?? 0 } }
+        func newest(_ voters: [UInt32]) -> UInt64 {
+            memberSet(voters).newestMajorityHeartbeat(to: node(1), sent: 9) { answered[$0] ?? 0 }
+        }
         #expect(newest([1]) == 9)
         #expect(newest([1, 2]) == 7)
         #expect(newest([1, 2, 3]) == 7)

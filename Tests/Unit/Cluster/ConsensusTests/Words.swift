@@ -10,7 +10,9 @@ func gtid(_ inEpoch: UInt64, _ writer: UInt32, _ sequence: UInt64) -> GTID {
     GTID(domain: 0, server: UInt32(inEpoch - 1) << 8 | writer, sequence: sequence)
 }
 
-func at(_ inEpoch: UInt64, _ writer: UInt32, _ sequence: UInt64) -> Position { Position(gtid(inEpoch, writer, sequence)) }
+func at(_ inEpoch: UInt64, _ writer: UInt32, _ sequence: UInt64) -> Position {
+    Position(gtid(inEpoch, writer, sequence))
+}
 
 func member(_ number: UInt32, _ kind: Member.Kind = .voter) -> Member {
     Member(id: node(number), uuid: "u\(number)", address: NodeAddress(host: "n\(number)", port: 5000), kind: kind)

@@ -8,7 +8,12 @@ import Testing
     private let nodes = (1...3).map { NodeAddress(host: "db\($0)", port: 7001) }
 
     private func beat(_ epoch: UInt64, isMaster: Bool = false, knowsMaster: Bool = true) -> GatewayMessage.Heartbeat {
-        GatewayMessage.Heartbeat(epoch: epoch, knowsMaster: knowsMaster, electionTimeoutMs: 1000, slot: isMaster ? 5 : nil)
+        GatewayMessage.Heartbeat(
+            epoch: epoch,
+            knowsMaster: knowsMaster,
+            electionTimeoutMs: 1000,
+            slot: isMaster ? 5 : nil
+        )
     }
 
     @Test func `a master counts until a node knows its successor, but not against a mere candidate`() {
@@ -33,14 +38,21 @@ import Testing
         #expect(locator.master == nil && locator.noMasterReason.contains("db1:7001 does not answer"))
     }
 
-    private func standing(_ node: Int, forcedAt: Int? = nil, undone: UInt32? = nil, removed: Set<String> = []) -> GatewayMessage.Standing {
+    private func standing(_ node: Int, forcedAt: Int? = nil, undone: UInt32? = nil, removed: Set<String> = [])
+        -> GatewayMessage.Standing
+    {
         GatewayMessage.Standing(
-            uuid: "u\(node)", promotion: forcedAt.map { GatewayMessage.Promotion(id: UInt32($0), atUnixMs: $0) }, undonePromotionID: undone,
-            removed: removed)
+            uuid: "u\(node)",
+            promotion: forcedAt.map { GatewayMessage.Promotion(id: UInt32($0), atUnixMs: $0) },
+            undonePromotionID: undone,
+            removed: removed
+        )
     }
 
     /// Returns a gateway that has followed this master, and has been restarted since.
-    private func restarted(after heartbeat: GatewayMessage.Heartbeat, _ standing: GatewayMessage.Standing) -> MasterLocator {
+    private func restarted(after heartbeat: GatewayMessage.Heartbeat, _ standing: GatewayMessage.Standing)
+        -> MasterLocator
+    {
         var locator = MasterLocator()
         locator.received(heartbeat, standing, from: nodes[2])
         #expect(locator.master == nodes[2] && MasterHistory(text: locator.history.text) == locator.history)
@@ -50,7 +62,12 @@ import Testing
     @Test func `a replaced master stays replaced when its successor is out of reach`() {
         var locator = restarted(after: beat(2, isMaster: true), standing(2))
         locator.received(beat(1, isMaster: true), standing(0), from: nodes[0])
-        #expect(locator.master == nil && locator.noMasterReason.contains("db1:7001 claims to be master, but has not heard of the master of epoch 2"))
+        #expect(
+            locator.master == nil
+                && locator.noMasterReason.contains(
+                    "db1:7001 claims to be master, but has not heard of the master of epoch 2"
+                )
+        )
         locator.received(beat(3, isMaster: true), standing(0), from: nodes[0])
         #expect(locator.master == nodes[0] && !locator.isFormerMasterReplaced)
         locator.received(beat(4), standing(1), from: nodes[1])
@@ -71,14 +88,20 @@ import Testing
     }
 
     @Test(arguments: [(true, 99, false), (true, 101, true), (false, 99, true)])
-    func `a forced master is not followed while the master that it will give way to serves`(mayGiveWay: Bool, sinceMs: Int, isFollowed: Bool) {
+    func `a forced master is not followed while the master that it will give way to serves`(
+        mayGiveWay: Bool,
+        sinceMs: Int,
+        isFollowed: Bool
+    ) {
         var (forced, excluded) = (standing(1, forcedAt: 100), standing(0))
         (forced.mayGiveWay, excluded.servesSinceUnixMs) = (mayGiveWay, sinceMs)
         var locator = MasterLocator()
         locator.received(beat(2, isMaster: true), excluded, from: nodes[0])
         locator.received(beat(2, isMaster: true), forced, from: nodes[1])
         #expect(locator.master == (isFollowed ? nodes[1] : nil))
-        #expect(locator.noMasterReason.contains("db2:7001 was promoted by force while db1:7001 kept serving") != isFollowed)
+        #expect(
+            locator.noMasterReason.contains("db2:7001 was promoted by force while db1:7001 kept serving") != isFollowed
+        )
         locator.linkEnded(nodes[0], reason: "is unreachable")
         #expect(locator.master == nodes[1])
     }
@@ -125,10 +148,11 @@ import Testing
             .standing(troubled),
             .report(GatewayMessage.Report(instance: "ab", name: "app1", version: "0.3.0", slot: nil, clientCount: 3)),
             .heartbeat(beat(4, isMaster: true)),
-            .members(cluster: "ddb", addresses: ["u": nodes[0]]), .defaults(version: "10.11", replay: "all", variables: ["sql_mode": ""]),
+            .members(cluster: "ddb", addresses: ["u": nodes[0]]),
+            .defaults(version: "10.11", replay: "all", variables: ["sql_mode": ""]),
             .killed(request: 1, outcome: .foreign),
-            .kill(request: 1, kill: SessionKill(9, isQuery: true, by: "")), .kill(request: 1, kill: SessionKill(9, isQuery: false, by: nil)),
-            .renewedKey("k"),
+            .kill(request: 1, kill: SessionKill(9, isQuery: true, by: "")),
+            .kill(request: 1, kill: SessionKill(9, isQuery: false, by: nil)), .renewedKey("k"),
             .revoked, .standing(standing(1)), .standing(standing(1, forcedAt: 5, undone: 3, removed: ["a", "b"])),
         ]
         for message in messages {
@@ -138,7 +162,11 @@ import Testing
 }
 
 extension MasterLocator {
-    fileprivate mutating func received(_ heartbeat: Heartbeat, _ standing: GatewayMessage.Standing? = nil, from address: NodeAddress) {
+    fileprivate mutating func received(
+        _ heartbeat: Heartbeat,
+        _ standing: GatewayMessage.Standing? = nil,
+        from address: NodeAddress
+    ) {
         received(heartbeat, standing, members: ["u0", "u1", "u2"], from: address)
     }
 }

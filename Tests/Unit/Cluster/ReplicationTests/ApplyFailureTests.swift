@@ -12,14 +12,25 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test func `locks, ended threads and broken connections pass`() {
-        for error in [0, 1205, 1213, 1317, 1927, 1053, 2013] { #expect(ApplyErrorKind(error: error, explanation: "") == .transient, "\(error)") }
+        for error in [0, 1205, 1213, 1317, 1927, 1053, 2013] {
+            #expect(ApplyErrorKind(error: error, explanation: "") == .transient, "\(error)")
+        }
     }
 
     @Test func `a full disk is one, by whatever number it comes`() {
-        for error in [1021, 1114, 1026, 20] { #expect(ApplyErrorKind(error: error, explanation: "") == .outOfResources, "\(error)") }
+        for error in [1021, 1114, 1026, 20] {
+            #expect(ApplyErrorKind(error: error, explanation: "") == .outOfResources, "\(error)")
+        }
         let temporary = #"Error writing file '/tmp/x/ML4f' (Errcode: 28 "No space left on device")"#
-        for error in [3, 1030, 1105] { #expect(ApplyErrorKind(error: error, explanation: temporary) == .outOfResources, "\(error)") }
-        #expect(ApplyErrorKind(error: 1030, explanation: #"Got error 28 "No space left on device" from storage engine InnoDB"#) == .outOfResources)
+        for error in [3, 1030, 1105] {
+            #expect(ApplyErrorKind(error: error, explanation: temporary) == .outOfResources, "\(error)")
+        }
+        #expect(
+            ApplyErrorKind(
+                error: 1030,
+                explanation: #"Got error 28 "No space left on device" from storage engine InnoDB"#
+            ) == .outOfResources
+        )
         #expect(ApplyErrorKind(error: 1030, explanation: "Got error 128 from storage engine") == .permanent)
     }
 }
@@ -27,10 +38,22 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct ApplyWatchTests {
     private var watch = ApplyMonitor()
 
-    private func look(_ error: Int, _ explanation: String = "no", after applied: UInt64 = 5, applies: Bool = false, receives: Bool = true)
+    private func look(
+        _ error: Int,
+        _ explanation: String = "no",
+        after applied: UInt64 = 5,
+        applies: Bool = false,
+        receives: Bool = true
+    )
         -> ApplyMonitor.ReplicaThreadStatus
     {
-        ApplyMonitor.ReplicaThreadStatus(applies: applies, receives: receives, error: error, explanation: explanation, applied: at(applied))
+        ApplyMonitor.ReplicaThreadStatus(
+            applies: applies,
+            receives: receives,
+            error: error,
+            explanation: explanation,
+            applied: at(applied)
+        )
     }
 
     private mutating func saw(_ look: ApplyMonitor.ReplicaThreadStatus, _ nowMs: Int = 0) -> Bool? {
@@ -74,7 +97,9 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct RebuildRuleTests {
     private var rule = RebuildPolicy()
 
-    private func trouble(after: UInt64) -> ApplyFailure { ApplyFailure(error: 1032, explanation: "", after: at(after), isLasting: true) }
+    private func trouble(after: UInt64) -> ApplyFailure {
+        ApplyFailure(error: 1032, explanation: "", after: at(after), isLasting: true)
+    }
 
     @Test mutating func `a slave is rebuilt once for each transaction`() {
         #expect(rule.decide(trouble(after: 5), nowMs: 0) == .rebuild)

@@ -7,7 +7,9 @@ import Testing
 
     @Test func `a large transaction behind many small ones counts by its own size`() {
         var (backlog, index) = (Backlog(), JournalIndex.empty)
-        #expect(backlog.estimateBytes(from: at(1), to: at(1)) == 0 && backlog.estimateBytes(from: at(1), to: at(2)) == nil)
+        #expect(
+            backlog.estimateBytes(from: at(1), to: at(1)) == 0 && backlog.estimateBytes(from: at(1), to: at(2)) == nil
+        )
         index.appendSegment(JournalSegment(number: 1, after: .start, last: at(100), bytes: 1000))
         backlog.takeSample(at: index, applied: at(90))
         #expect(backlog.estimateBytes(from: at(90), to: at(105)) == 150)

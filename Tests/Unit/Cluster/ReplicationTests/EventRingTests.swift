@@ -2,13 +2,17 @@ import ClusterModel
 import Replication
 import Testing
 
-private func at(_ sequence: UInt64) -> Position { sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence)) }
+private func at(_ sequence: UInt64) -> Position {
+    sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence))
+}
 
 @Suite struct EventRingTests {
     /// Batches of ten bytes each: two whole ones, a large transaction in three, one more.
     private func ring(bytesMax: Int = 1000) -> EventRing {
         var ring = EventRing(after: at(5), bytesMax: bytesMax)
-        for (last, isOpen) in [(6, false), (9, false), (9, true), (9, true), (10, false), (11, false)] as [(UInt64, Bool)] {
+        for (last, isOpen) in [(6, false), (9, false), (9, true), (9, true), (10, false), (11, false)]
+            as [(UInt64, Bool)]
+        {
             ring.append([UInt8](repeating: UInt8(last), count: 10), last: at(last), isOpen: isOpen)
         }
         return ring
@@ -22,7 +26,9 @@ private func at(_ sequence: UInt64) -> Position { sequence == 0 ? .start : Posit
         #expect(ring.batchNumberAfter(of: at(10)) == 5)
         #expect(ring.batchNumberAfter(of: at(11)) == 6)
         #expect(ring.batch(6) == nil)
-        for elsewhere in [0, 4, 7, 8, 12] { #expect(ring.batchNumberAfter(of: at(UInt64(elsewhere))) == nil, "\(elsewhere)") }
+        for elsewhere in [0, 4, 7, 8, 12] {
+            #expect(ring.batchNumberAfter(of: at(UInt64(elsewhere))) == nil, "\(elsewhere)")
+        }
         let other = Position(GTID(domain: 0, server: 2, sequence: 6))
         #expect(ring.batchNumberAfter(of: other) == nil, "the same number, another transaction")
     }
@@ -52,6 +58,8 @@ private func at(_ sequence: UInt64) -> Position { sequence == 0 ? .start : Posit
             while ring.isOverfull { ring.dropFirst() }
         }
         #expect(ring.nextBatchNumber == 100_000 && ring.firstBatchNumber == 99_900)
-        for number in 99_900...100_000 as ClosedRange<UInt64> { #expect(ring.batchNumberAfter(of: at(number)) == Int(number)) }
+        for number in 99_900...100_000 as ClosedRange<UInt64> {
+            #expect(ring.batchNumberAfter(of: at(number)) == Int(number))
+        }
     }
 }

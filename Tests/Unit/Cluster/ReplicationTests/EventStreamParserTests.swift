@@ -50,7 +50,8 @@ private struct Written {
 }
 
 @Suite struct EventIntakeTests {
-    @Test(arguments: 1...20) func `events come through in any pieces, and a transaction counts once its last byte is here`(step: Int) throws {
+    @Test(arguments: 1...20)
+    func `events come through in any pieces, and a transaction counts once its last byte is here`(step: Int) throws {
         let first = try transaction(1, rows: 20_000)
         let all = first + (try transaction(2, rows: 300)) + (try transaction(3, rows: 70_000))
         var (intake, written) = (EventStreamParser(sum), Written())
@@ -91,13 +92,17 @@ private struct Written {
 }
 
 @Suite struct WaitingFrameTests {
-    @Test(arguments: [11, 100, 4096, 1 << 20]) func `a frame that is cut says the same as the whole one`(pieceBytes: Int) throws {
+    @Test(arguments: [11, 100, 4096, 1 << 20]) func `a frame that is cut says the same as the whole one`(
+        pieceBytes: Int
+    ) throws {
         for isMore in [false, true] {
             var events = EventsFrameBuilder()
             let bytes = (0..<9000).map { UInt8(truncatingIfNeeded: $0) }
             bytes.withUnsafeBytes { events.append($0, isMore: isMore) }
             var (waiting, wire, reader) = (PendingEventsFrame(events.finishFrame()), [UInt8](), FrameReader())
-            while !waiting.isFullySent { waiting.appendNextFrame(waiting.nextFrameBytes(upTo: pieceBytes), into: &wire) }
+            while !waiting.isFullySent {
+                waiting.appendNextFrame(waiting.nextFrameBytes(upTo: pieceBytes), into: &wire)
+            }
             wire.withUnsafeBytes { reader.append($0) }
             var found: [UInt8] = []
             while let frame = try reader.next() {

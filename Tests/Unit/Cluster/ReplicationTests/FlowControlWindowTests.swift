@@ -43,7 +43,8 @@ private struct SlowLink {
 }
 
 @Suite struct FlightWindowTests {
-    @Test(arguments: [62, 125, 1000, 12_500]) func `on a slow link nothing waits long behind the log, and the link is never idle`(bytesPerMs: Int) {
+    @Test(arguments: [62, 125, 1000, 12_500])
+    func `on a slow link nothing waits long behind the log, and the link is never idle`(bytesPerMs: Int) {
         var link = SlowLink(bytesPerMs: bytesPerMs)
         link.run(milliseconds: 10_000)
         #expect(link.longestMs <= max(450, FlowControlWindow.bytesMin * 3 / 2 / bytesPerMs), "\(link.longestMs) ms")

@@ -2,7 +2,9 @@ import ClusterModel
 import Replication
 import Testing
 
-private func at(_ sequence: UInt64) -> Position { sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence)) }
+private func at(_ sequence: UInt64) -> Position {
+    sequence == 0 ? .start : Position(GTID(domain: 0, server: 1, sequence: sequence))
+}
 
 private func segment(_ number: UInt32, _ after: UInt64, _ last: UInt64) -> JournalSegment {
     JournalSegment(number: number, after: at(after), last: at(last), bytes: 100)

@@ -3,7 +3,8 @@ import ClusterModel
 import Replication
 import Testing
 
-/// A stand-in for HMAC: what counts here is that both sides must have the same key, and that every byte matters (FNV-1a).
+/// A stand-in for HMAC: what counts here is that both sides must have the same key, and that every byte matters
+/// (FNV-1a).
 private func digest(_ key: UInt8, _ message: [UInt8]) -> [UInt8] {
     var hash: UInt64 = 0xcbf2_9ce4_8422_2325
     for byte in [key] + message { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
@@ -18,7 +19,14 @@ private let one = NodeID(rawValue: 1)
 private let two = NodeID(rawValue: 2)
 
 private func hello(_ cluster: String = "ddb") -> Frame.Hello {
-    Frame.Hello(cluster: cluster, uuid: "ab", id: 0, address: "127.0.0.1:7002", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+    Frame.Hello(
+        cluster: cluster,
+        uuid: "ab",
+        id: 0,
+        address: "127.0.0.1:7002",
+        nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+        proof: []
+    )
 }
 
 private struct Pair {
@@ -27,8 +35,20 @@ private struct Pair {
 
     init(master: LinkIdentity = identity(), slave: LinkIdentity = identity()) throws {
         self.master = SenderMachine(
-            master, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0)
-        self.slave = ReceiverMachine(slave, hello: hello(slave.clusterName), checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+            master,
+            master: try #require(one),
+            epoch: .first,
+            nonce: [UInt8](repeating: 9, count: 32),
+            timeoutMs: 1000,
+            nowMs: 0
+        )
+        self.slave = ReceiverMachine(
+            slave,
+            hello: hello(slave.clusterName),
+            checksum: { crc, _ in crc },
+            timeoutMs: 1000,
+            nowMs: 0
+        )
     }
 
     /// The master's answer to the slave's greeting, over the wire's own bytes.
@@ -73,7 +93,11 @@ private func wire(_ frame: Frame) throws -> Frame {
             Issue.record("not welcomed")
             return
         }
-        #expect(pair.slave.received(try wire(welcome), nowMs: 0) == [.joined(id: id, master: try #require(one), epoch: .first)])
+        #expect(
+            pair.slave.received(try wire(welcome), nowMs: 0) == [
+                .joined(id: id, master: try #require(one), epoch: .first)
+            ]
+        )
         let ends = [try #require(GTID("0-1-4")), try #require(GTID("0-257-9"))]
         #expect(pair.slave.resume(ends) == [.send(.resume(ends))])
         #expect(pair.master.received(.resume(ends), nowMs: 0) == [.resume(ends)])
@@ -90,7 +114,11 @@ private func wire(_ frame: Frame) throws -> Frame {
         let written: [(UInt32, UInt64)] = [(1, 1), (1, 2), (258, 3), (258, 4), (515, 5)]
         let unsummed: Checksum = { crc, _ in crc }
         let groups = written.compactMap { server, sequence in
-            EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed)
+            EpochMarker.encodeTransaction(
+                GTID(domain: 0, server: server, sequence: sequence),
+                timestamp: 0,
+                checksum: unsummed
+            )
         }
         try #require(groups.count == written.count)
         let all = groups.flatMap { $0 }
@@ -106,7 +134,9 @@ private func wire(_ frame: Frame) throws -> Frame {
             _ = pair.slave.resume([])
             _ = pair.slave.received(.resumeAt(.start), nowMs: 0)
             pair.slave.logsMatched()
-            let actions = [Array(all[..<cut]), Array(all[cut...])].flatMap { pair.slave.received(.events($0), nowMs: 0) }
+            let actions = [Array(all[..<cut]), Array(all[cut...])].flatMap {
+                pair.slave.received(.events($0), nowMs: 0)
+            }
             var history: [GTID] = []
             var bytes: [UInt8] = []
             var wholeEnds: [Int] = []
@@ -120,14 +150,23 @@ private func wire(_ frame: Frame) throws -> Frame {
             }
             #expect(bytes == all && history.map { "\($0)" } == ["0-1-2", "0-258-4", "0-515-5"], "cut at \(cut)")
             // Each writer's last transaction ends a piece's whole part.
-            #expect(Set(wholeEnds).isSuperset(of: [groups[..<2].joined().count, groups[..<4].joined().count, all.count]), "cut at \(cut)")
+            #expect(
+                Set(wholeEnds).isSuperset(of: [groups[..<2].joined().count, groups[..<4].joined().count, all.count]),
+                "cut at \(cut)"
+            )
         }
     }
 
     @Test func `a transaction that is not the next one ends the link, and both positions are told`() throws {
         let unsummed: Checksum = { crc, _ in crc }
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed))
+            try #require(
+                EpochMarker.encodeTransaction(
+                    GTID(domain: 0, server: server, sequence: sequence),
+                    timestamp: 0,
+                    checksum: unsummed
+                )
+            )
         }
         let cases: [(String, [UInt8], String?)] = [
             ("0-1-7", try group(1, 9), "transaction 0-1-9 comes after 0-1-7: what is between them is missing"),
@@ -161,7 +200,9 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     private func ends(of events: [UInt8]) -> [Int] {
         var ends: [Int] = []
-        while let header = events[(ends.last ?? 0)...].withUnsafeBytes({ EventHeader($0) }) { ends.append((ends.last ?? 0) + header.eventBytes) }
+        while let header = events[(ends.last ?? 0)...].withUnsafeBytes({ EventHeader($0) }) {
+            ends.append((ends.last ?? 0) + header.eventBytes)
+        }
         return ends
     }
 
@@ -240,7 +281,13 @@ private func wire(_ frame: Frame) throws -> Frame {
             return
         }
         var second = SenderMachine(
-            identity(), master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 8, count: 32), timeoutMs: 1000, nowMs: 0)
+            identity(),
+            master: try #require(one),
+            epoch: .first,
+            nonce: [UInt8](repeating: 8, count: 32),
+            timeoutMs: 1000,
+            nowMs: 0
+        )
         guard case .send(.refused(let refusal)) = second.received(greeting, nowMs: 0).first else {
             Issue.record("not refused")
             return
@@ -250,7 +297,8 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `frames out of turn end the link`() throws {
         for frame in [
-            Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: .other("x"), heartbeat: 5)), .events([1]), .gone("x"),
+            Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: .other("x"), heartbeat: 5)),
+            .events([1]), .gone("x"),
         ] {
             var pair = try Pair()
             #expect(pair.master.received(frame, nowMs: 0).contains { if case .close = $0 { true } else { false } })
@@ -270,16 +318,33 @@ private func wire(_ frame: Frame) throws -> Frame {
 @Suite struct StrangerTests {
     private func pair(_ uuid: String, _ members: [UInt32: String]) throws -> (SenderMachine, ReceiverMachine) {
         let identity = LinkIdentity(cluster: "ddb", uuid: uuid, prove: nil, equal: { $0 == $1 })
-        let known = Dictionary(uniqueKeysWithValues: members.compactMap { id, uuid in NodeID(rawValue: id).map { ($0, uuid) } })
+        let known = Dictionary(
+            uniqueKeysWithValues: members.compactMap { id, uuid in NodeID(rawValue: id).map { ($0, uuid) } }
+        )
         return (
-            SenderMachine(identity, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0),
-            ReceiverMachine(identity, hello: hello(), members: known, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+            SenderMachine(
+                identity,
+                master: try #require(one),
+                epoch: .first,
+                nonce: [UInt8](repeating: 9, count: 32),
+                timeoutMs: 1000,
+                nowMs: 0
+            ),
+            ReceiverMachine(
+                identity,
+                hello: hello(),
+                members: known,
+                checksum: { crc, _ in crc },
+                timeoutMs: 1000,
+                nowMs: 0
+            )
         )
     }
 
     private func answer(_ uuid: String, _ members: [UInt32: String]) throws -> Frame? {
         var (master, slave) = try pair(uuid, members)
-        guard case .send(let challenge) = master.initialActions.first, case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first
+        guard case .send(let challenge) = master.initialActions.first,
+            case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first
         else {
             return nil
         }
@@ -301,7 +366,9 @@ private func wire(_ frame: Frame) throws -> Frame {
     }
 
     @Test func `one that the slave knows, or does not know yet, or that does not tell its folder, is greeted`() throws {
-        for (uuid, members) in [("old", [1: "old", 2: "ab"]), ("old", [:]), ("", [1: "old"])] as [(String, [UInt32: String])] {
+        for (uuid, members) in [("old", [1: "old", 2: "ab"]), ("old", [:]), ("", [1: "old"])]
+            as [(String, [UInt32: String])]
+        {
             guard case .hello? = try answer(uuid, members) else {
                 Issue.record("refused")
                 return
@@ -328,23 +395,49 @@ private func wire(_ frame: Frame) throws -> Frame {
     static let frames: [Frame] = [
         .resume([]), .resume([GTID(domain: 0, server: 1, sequence: 42), GTID(domain: 0, server: 257, sequence: 43)]),
         .resumeAt(Position(GTID("0-1-42"))),
-        .resumeAt(.start), .members("stamp 1.2\n"), .events([]), .events([1, 2, 3]), .moreEvents([4]), .packedEvents(count: 70_000, [4, 5]),
-        .packedEvents(count: 7, isMore: true, [4, 5]),
-        .gone("no such position"), .committed(.all), .readIndex(9), .readAnswer(9, Position(GTID("0-1-8")), refusal: ""),
-        .readAnswer(3, .start, refusal: "no"), .committed(.upTo(.start)),
-        .refused(LinkRefusal(.idTaken, "id 2 is taken")), .refused(LinkRefusal(.notMaster, "a slave", master: "10.0.0.1:7001")),
-        .snapshotWanted(.physical), .snapshotWanted(.logical), .snapshotQueued(ahead: 2), .snapshotData([1, 2, 3]),
-        .snapshotDone(Frame.SnapshotDone(bytes: 3, digest: [UInt8](repeating: 6, count: 16), position: Position(GTID("0-1-9")))),
+        .resumeAt(.start), .members("stamp 1.2\n"), .events([]), .events([1, 2, 3]), .moreEvents([4]),
+        .packedEvents(count: 70_000, [4, 5]), .packedEvents(count: 7, isMore: true, [4, 5]),
+        .gone("no such position"), .committed(.all), .readIndex(9),
+        .readAnswer(9, Position(GTID("0-1-8")), refusal: ""), .readAnswer(3, .start, refusal: "no"),
+        .committed(.upTo(.start)),
+        .refused(LinkRefusal(.idTaken, "id 2 is taken")),
+        .refused(LinkRefusal(.notMaster, "a slave", master: "10.0.0.1:7001")), .snapshotWanted(.physical),
+        .snapshotWanted(.logical), .snapshotQueued(ahead: 2), .snapshotData([1, 2, 3]),
+        .snapshotDone(
+            Frame.SnapshotDone(bytes: 3, digest: [UInt8](repeating: 6, count: 16), position: Position(GTID("0-1-9")))
+        ),
         .ack(
             Frame.Ack(
-                received: Position(GTID("0-1-9")), applied: Position(GTID("0-1-8")), state: .streaming, heartbeat: 5, members: "3.1", taken: 1 << 40)
+                received: Position(GTID("0-1-9")),
+                applied: Position(GTID("0-1-8")),
+                state: .streaming,
+                heartbeat: 5,
+                members: "3.1",
+                taken: 1 << 40
+            )
         ),
         .heartbeat(
             Frame.Heartbeat(
-                position: Position(GTID("0-1-9")), committed: .upTo(Position(GTID("0-1-8"))), number: 77, clockMs: 12,
+                position: Position(GTID("0-1-9")),
+                committed: .upTo(Position(GTID("0-1-8"))),
+                number: 77,
+                clockMs: 12,
                 nodes: NodeID(rawValue: 3).map {
-                    [NodeStatus(id: $0, role: .slave, address: "h:1", state: .away, received: .start, applied: .start, lagMs: nil, lastSeenMs: 4)]
-                } ?? [])),
+                    [
+                        NodeStatus(
+                            id: $0,
+                            role: .slave,
+                            address: "h:1",
+                            state: .away,
+                            received: .start,
+                            applied: .start,
+                            lagMs: nil,
+                            lastSeenMs: 4
+                        )
+                    ]
+                } ?? []
+            )
+        ),
     ]
 
     @Test(arguments: frames) func `a frame reads back as it was written, byte by byte`(frame: Frame) throws {

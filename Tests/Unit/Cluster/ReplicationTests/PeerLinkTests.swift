@@ -19,16 +19,29 @@ private struct Peers {
 
     init(asker key: UInt8? = 7, answerer other: UInt8? = 7, wanted: UInt32 = 2) throws {
         let hello = Frame.Hello(
-            cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+            cluster: "ddb",
+            uuid: "ab",
+            id: 1,
+            address: "h:1",
+            nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+            proof: []
+        )
         asker = RPCClientMachine(identity(key: key), wanted: try #require(NodeID(rawValue: wanted)), hello: hello)
         answerer = RPCServerMachine(
-            identity(key: other), own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000,
-            nowMs: 0)
+            identity(key: other),
+            own: try #require(NodeID(rawValue: 2)),
+            epoch: .first,
+            nonce: [UInt8](repeating: 9, count: 32),
+            idleMsMax: 1000,
+            nowMs: 0
+        )
     }
 
     /// The asker's answer to the challenge, as the answerer takes it.
     mutating func greet() -> [RPCServerMachine.Action] {
-        guard case .send(let challenge) = answerer.initialActions.first, case .send(let hello) = asker.received(challenge).first else { return [] }
+        guard case .send(let challenge) = answerer.initialActions.first,
+            case .send(let hello) = asker.received(challenge).first
+        else { return [] }
         return answerer.received(hello, nowMs: 0)
     }
 
@@ -43,7 +56,9 @@ private struct Peers {
         #expect(peers.meet() == [.ready])
         for number in 0..<2 {
             #expect(peers.asker.sendRequest(.ask(["hold", nil])) == [.send(.ask(["hold", nil]))])
-            #expect(peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(.ask(["hold", nil]))])
+            #expect(
+                peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(.ask(["hold", nil]))]
+            )
             #expect(peers.answerer.sendResponse(.response([["7"]]), nowMs: number) == [.send(.response([["7"]]))])
             #expect(peers.asker.received(.response([["7"]])) == [.responseReceived(.response([["7"]]))])
         }
@@ -60,9 +75,16 @@ private struct Peers {
     @Test func `a proof for a slave's link opens no connection between peers`() throws {
         var peers = try Peers()
         let hello = Frame.Hello(
-            cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+            cluster: "ddb",
+            uuid: "ab",
+            id: 1,
+            address: "h:1",
+            nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+            proof: []
+        )
         var slave = ReceiverMachine(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
-        guard case .send(let challenge) = peers.answerer.initialActions.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first
+        guard case .send(let challenge) = peers.answerer.initialActions.first,
+            case .send(let proved) = slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("no greeting")
             return
@@ -87,9 +109,22 @@ private struct Peers {
             let identity = LinkIdentity(cluster: "ddb", uuid: uuid, prove: nil, equal: { $0 == $1 })
             let two = try #require(NodeID(rawValue: 2))
             let hello = Frame.Hello(
-                cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+                cluster: "ddb",
+                uuid: "ab",
+                id: 1,
+                address: "h:1",
+                nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+                proof: []
+            )
             var asker = RPCClientMachine(identity, wanted: two, uuid: "old", hello: hello)
-            let answerer = RPCServerMachine(identity, own: two, epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000, nowMs: 0)
+            let answerer = RPCServerMachine(
+                identity,
+                own: two,
+                epoch: .first,
+                nonce: [UInt8](repeating: 9, count: 32),
+                idleMsMax: 1000,
+                nowMs: 0
+            )
             guard case .send(let challenge) = answerer.initialActions.first else {
                 Issue.record("nothing was said")
                 return
@@ -120,7 +155,9 @@ private struct Peers {
         #expect(peers.answerer.checkIdleTimeout(nowMs: 6001).count == 2)
     }
 
-    @Test(arguments: [Frame.ask([]), .ask(["a", nil, ""]), .response([]), .response([["a", nil], []]), .requestFailed(["busy", nil])])
+    @Test(arguments: [
+        Frame.ask([]), .ask(["a", nil, ""]), .response([]), .response([["a", nil], []]), .requestFailed(["busy", nil]),
+    ])
     func `requests and answers cross the wire`(frame: Frame) throws {
         var bytes: [UInt8] = []
         frame.encode(into: &bytes)

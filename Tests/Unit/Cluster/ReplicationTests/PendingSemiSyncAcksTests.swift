@@ -7,7 +7,9 @@ import Testing
     private func event(_ type: UInt8, end: UInt32, _ body: [UInt8] = [], artificial: Bool = false) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: 19) + body
         bytes[4] = type
-        withUnsafeBytes(of: UInt32(bytes.count).littleEndian) { for (index, byte) in $0.enumerated() { bytes[9 + index] = byte } }
+        withUnsafeBytes(of: UInt32(bytes.count).littleEndian) {
+            for (index, byte) in $0.enumerated() { bytes[9 + index] = byte }
+        }
         withUnsafeBytes(of: end.littleEndian) { for (index, byte) in $0.enumerated() { bytes[13 + index] = byte } }
         if artificial { bytes[17] = 0x20 }
         return bytes

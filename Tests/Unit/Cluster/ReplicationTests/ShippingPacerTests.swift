@@ -3,9 +3,13 @@ import Replication
 import Testing
 
 struct ShippingPacerTests {
-    private func position(_ sequence: Int) -> Position { Position(GTID(domain: 0, server: 1, sequence: UInt64(sequence))) }
+    private func position(_ sequence: Int) -> Position {
+        Position(GTID(domain: 0, server: 1, sequence: UInt64(sequence)))
+    }
 
-    @Test(arguments: [(intervalMs: 30, batches: 200...200), (intervalMs: 10, batches: 100...105), (intervalMs: 1, batches: 25...50)])
+    @Test(arguments: [
+        (intervalMs: 30, batches: 200...200), (intervalMs: 10, batches: 100...105), (intervalMs: 1, batches: 25...50),
+    ])
     func `batches begin only under load`(intervalMs: Int, batches: ClosedRange<Int>) {
         var pacer = ShippingPacer()
         let count = (1...200).count { step in

@@ -14,7 +14,13 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     init() throws {
         let two = try #require(NodeID(rawValue: 2))
         let hello = Frame.Hello(
-            cluster: "ddb", uuid: "ab", id: 4, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+            cluster: "ddb",
+            uuid: "ab",
+            id: 4,
+            address: "h:1",
+            nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+            proof: []
+        )
         joiner = RPCClientMachine(identity, wanted: two, hello: hello)
         donor = RPCServerMachine(identity, own: two, epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
         for case .send(let challenge) in donor.initialActions {
@@ -43,7 +49,11 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     @Test mutating func `an end that tells of more than came is refused`() {
         _ = joiner.requestSnapshot(.physical)
         _ = joiner.received(.snapshotData([1, 2]))
-        #expect(joiner.received(.snapshotDone(done(3))).contains { if case .close(let why) = $0 { why.reason == .badStream } else { false } })
+        #expect(
+            joiner.received(.snapshotDone(done(3))).contains {
+                if case .close(let why) = $0 { why.reason == .badStream } else { false }
+            }
+        )
     }
 
     @Test mutating func `nothing of a snapshot comes to who did not ask, or has it`() {
@@ -57,7 +67,14 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test mutating func `nobody is given a snapshot who has not proved himself, or has one under way`() throws {
-        var stranger = RPCServerMachine(identity, own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
+        var stranger = RPCServerMachine(
+            identity,
+            own: try #require(NodeID(rawValue: 2)),
+            epoch: .first,
+            nonce: [9],
+            idleMsMax: 1000,
+            nowMs: 0
+        )
         #expect(!stranger.received(.snapshotWanted(.physical), nowMs: 0).contains(.sendSnapshot(.physical)))
         _ = donor.received(.snapshotWanted(.physical), nowMs: 0)
         #expect(!donor.received(.snapshotWanted(.physical), nowMs: 0).contains(.sendSnapshot(.physical)))
@@ -66,7 +83,13 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     @Test func `a slave that takes a snapshot tells its master how far it is, and takes no events`() throws {
         let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
         let hello = Frame.Hello(
-            cluster: "ddb", uuid: "ab", id: 0, address: "h:1", nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)), proof: [])
+            cluster: "ddb",
+            uuid: "ab",
+            id: 0,
+            address: "h:1",
+            nonce: Frame.Hello.nonce([UInt8](repeating: 5, count: 32)),
+            proof: []
+        )
         var slave = ReceiverMachine(identity, hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         var master = SenderMachine(identity, master: one, epoch: .first, nonce: [9], timeoutMs: 1000, nowMs: 0)
         _ = try greet(&master, &slave)
@@ -84,10 +107,19 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 }
 
 @Suite struct SnapshotDonorsTests {
-    private func node(_ id: UInt32, _ applied: UInt64, _ state: MemberState = .streaming, role: NodeKind = .slave) throws -> NodeStatus {
+    private func node(_ id: UInt32, _ applied: UInt64, _ state: MemberState = .streaming, role: NodeKind = .slave)
+        throws -> NodeStatus
+    {
         NodeStatus(
-            id: try #require(NodeID(rawValue: id)), role: role, address: "h:\(id)", state: state, received: at(applied), applied: at(applied),
-            lagMs: 0, lastSeenMs: 0)
+            id: try #require(NodeID(rawValue: id)),
+            role: role,
+            address: "h:\(id)",
+            state: state,
+            received: at(applied),
+            applied: at(applied),
+            lagMs: 0,
+            lastSeenMs: 0
+        )
     }
 
     /// Asked in this order by node 9.
@@ -97,7 +129,10 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test func `slaves are asked first, the most advanced of them before the others, and the master last`() throws {
-        let nodes = [try node(1, 50, .serving, role: .master), try node(2, 47), try node(3, 49, .catchingUp), try node(4, 47), try node(9, 49)]
+        let nodes = [
+            try node(1, 50, .serving, role: .master), try node(2, 47), try node(3, 49, .catchingUp), try node(4, 47),
+            try node(9, 49),
+        ]
         #expect(try order(nodes) == [3, 2, 4, 1])
         #expect(try order(nodes, sparesMaster: false) == [1])
     }
@@ -119,7 +154,9 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct SnapshotRuleTests {
     private let rule = SnapshotPolicy(replaysMax: 100)
 
-    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil) -> SnapshotPolicy.Decision {
+    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil)
+        -> SnapshotPolicy.Decision
+    {
         rule.decide(SnapshotPolicy.Inputs(written: written, applied: applied, master: at(master), gone: gone))
     }
 
@@ -139,7 +176,14 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
         #expect(takes(need(master: 3, gone: "purged")))
         // Another history, however far the master is by now.
         #expect(
-            !takes(need(written: at(2), applied: at(2), master: 300, gone: "requested to start from GTID 0-1-2, which is not in the master's binlog"))
+            !takes(
+                need(
+                    written: at(2),
+                    applied: at(2),
+                    master: 300,
+                    gone: "requested to start from GTID 0-1-2, which is not in the master's binlog"
+                )
+            )
         )
         #expect(takes(need(written: at(2), applied: at(1), master: 3, gone: "purged")))
     }

@@ -3,7 +3,8 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// A server on a free port of this machine that speaks canned replies: for each request line the one that `replies` gives; it closes where that is nil.
+/// A server on a free port of this machine that speaks canned replies: for each request line the one that `replies`
+/// gives; it closes where that is nil.
 final class CannedNode: Sendable {
     let address: NodeAddress
     private let listener: Int32

@@ -6,10 +6,21 @@ import Testing
 
 @Suite struct ConsoleTests {
     @Test func `statements on the command line are run in order, and all is well`() throws {
-        let node = try CannedNode { $0 == "SELECT 1" ? "ROWS 1\n1\n\\. rows=1 warnings=0\n" : "OK affected=1 insert_id=0 warnings=0\n" }
+        let node = try CannedNode {
+            $0 == "SELECT 1" ? "ROWS 1\n1\n\\. rows=1 warnings=0\n" : "OK affected=1 insert_id=0 warnings=0\n"
+        }
         defer { node.stop() }
-        let result = run(ConsoleOptions(place: .address(node.address), statements: ["INSERT 1; SELECT 1", "UPDATE 2;"]))
-        #expect(result == Result(code: 0, out: "OK affected=1 insert_id=0 warnings=0\n1\n1\nOK affected=1 insert_id=0 warnings=0\n", errors: ""))
+        let result = run(
+            ConsoleOptions(place: .address(node.address), statements: ["INSERT 1; SELECT 1", "UPDATE 2;"])
+        )
+        #expect(
+            result
+                == Result(
+                    code: 0,
+                    out: "OK affected=1 insert_id=0 warnings=0\n1\n1\nOK affected=1 insert_id=0 warnings=0\n",
+                    errors: ""
+                )
+        )
         #expect(node.requests == ["INSERT 1", "SELECT 1", "UPDATE 2"])
     }
 
@@ -31,7 +42,9 @@ import Testing
         defer { node.stop() }
         var done = Result(code: 1, out: "OK affected=0 insert_id=0 warnings=0\n", errors: "")
         done.errors = "ERROR 1064 (42000): no SQL (at line 1 of standard input)\n"
-        #expect(run(ConsoleOptions(place: .address(node.address), goesOn: true), input: "bad;\n-- a comment\nDO 1") == done)
+        #expect(
+            run(ConsoleOptions(place: .address(node.address), goesOn: true), input: "bad;\n-- a comment\nDO 1") == done
+        )
         done.errors = "ERROR 1064 (42000): no SQL (at line 1 of -e argument 1)\n"
         #expect(run(ConsoleOptions(place: .address(node.address), statements: ["bad", "DO 1"], goesOn: true)) == done)
     }
@@ -47,7 +60,10 @@ import Testing
     @Test func `an error skips the remaining statements before the same delimiter`() throws {
         let node = try CannedNode { $0 == "DO 1" ? "ERR 1064 42000 no SQL\n" : "OK\n" }
         defer { node.stop() }
-        #expect(run(ConsoleOptions(place: .address(node.address), goesOn: true), input: "DELIMITER //\nDO 1; DO 2// DO 3//").code == 1)
+        #expect(
+            run(ConsoleOptions(place: .address(node.address), goesOn: true), input: "DELIMITER //\nDO 1; DO 2// DO 3//")
+                .code == 1
+        )
         #expect(node.requests == ["DO 1", "DO 3"])
     }
 
@@ -63,13 +79,19 @@ import Testing
     @Test func `all parts of an answer are shown before the next statement is sent`() throws {
         let node = try CannedNode {
             $0 == "CALL p()"
-                ? "ROWS a\n1\n\\. rows=1 more=1\nROWS b\n2\n3\n\\. rows=2 more=1\nOK affected=0 more=1\nOK affected=0\n" : "ROWS \($0)\n\\. rows=0\n"
+                ? "ROWS a\n1\n\\. rows=1 more=1\nROWS b\n2\n3\n\\. rows=2 more=1\nOK affected=0 more=1\nOK affected=0\n"
+                : "ROWS \($0)\n\\. rows=0\n"
         }
         defer { node.stop() }
         let result = run(ConsoleOptions(place: .address(node.address), statements: ["CALL p(); SELECT 7"]))
-        #expect(result == Result(code: 0, out: "a\n1\nb\n2\n3\nOK affected=0 more=1\nOK affected=0\nSELECT 7\n", errors: ""))
+        #expect(
+            result == Result(code: 0, out: "a\n1\nb\n2\n3\nOK affected=0 more=1\nOK affected=0\nSELECT 7\n", errors: "")
+        )
         let people = run(ConsoleOptions(place: .address(node.address), statements: ["CALL p()"], format: .table))
-        #expect(people.out.contains("| 1 |\n+---+\n1 row in set") && people.out.contains("2 rows in set"), "\(people.out)")
+        #expect(
+            people.out.contains("| 1 |\n+---+\n1 row in set") && people.out.contains("2 rows in set"),
+            "\(people.out)"
+        )
     }
 
     @Test func `the statements of a file are run up to the first that fails`() throws {
@@ -80,12 +102,18 @@ import Testing
         let file = try #require(fopen(path, "w"))
         fputs("DO 1;\nDO 2;\nbad;\nDO 3;\n", file)
         fclose(file)
-        let result = run(ConsoleOptions(place: .address(node.address), goesOn: true), input: "source \(path)\nDO 4;\n\\. /nosuch\n")
+        let result = run(
+            ConsoleOptions(place: .address(node.address), goesOn: true),
+            input: "source \(path)\nDO 4;\n\\. /nosuch\n"
+        )
         #expect(result.code == 1 && result.errors.contains("/nosuch can't be run: No such file"), "\(result)")
         #expect(node.requests == ["DO 1", "DO 2", "bad", "DO 3", "DO 4"])
         #expect(result.errors.contains("no SQL (at line 3 of \(path))"))
         #expect(
-            run(ConsoleOptions(place: .address(node.address)), input: "source \(path)\nDO 5;\n").errors.contains("the rest of \(path) was not run"))
+            run(ConsoleOptions(place: .address(node.address)), input: "source \(path)\nDO 5;\n").errors.contains(
+                "the rest of \(path) was not run"
+            )
+        )
         #expect(node.requests.last == "bad")
     }
 
@@ -108,7 +136,10 @@ import Testing
     @Test func `the format can change on the way`() throws {
         let node = try CannedNode { _ in "ROWS a\n1\n\\. rows=1\n" }
         defer { node.stop() }
-        let result = run(ConsoleOptions(place: .address(node.address), format: .vertical), input: ".format tsv\nSELECT 1;\n.format xml\n")
+        let result = run(
+            ConsoleOptions(place: .address(node.address), format: .vertical),
+            input: ".format tsv\nSELECT 1;\n.format xml\n"
+        )
         #expect(result.out == "a\n1\n")
         #expect(result.errors == "the console's formats are table, tsv, json, vertical; write: .format table\n")
         #expect(node.requests == ["SELECT 1"])
@@ -117,8 +148,13 @@ import Testing
     @Test func `who we are is said first, and a refusal ends it`() throws {
         let node = try CannedNode { $0 == ".auth app two words" ? "OK\n" : "ERR AUTH 28000 wrong user or password\n" }
         defer { node.stop() }
-        #expect(run(ConsoleOptions(place: .address(node.address), statements: [""], user: "app", password: "two words")).code == 0)
-        let refused = run(ConsoleOptions(place: .address(node.address), statements: ["SELECT 1"], user: "app", password: "x"))
+        #expect(
+            run(ConsoleOptions(place: .address(node.address), statements: [""], user: "app", password: "two words"))
+                .code == 0
+        )
+        let refused = run(
+            ConsoleOptions(place: .address(node.address), statements: ["SELECT 1"], user: "app", password: "x")
+        )
         #expect(refused.code == 1)
         #expect(refused.errors == "\(node.address) rejected the login of app: AUTH wrong user or password\n")
         #expect(!node.requests.contains("SELECT 1"))
@@ -154,7 +190,8 @@ import Testing
         defer { node.stop() }
         #expect(
             run(ConsoleOptions(place: .address(node.address)), input: ".ping\nquit\nSELECT 1;\n")
-                == Result(code: 0, out: "OK pong node=1 role=master\n", errors: ""))
+                == Result(code: 0, out: "OK pong node=1 role=master\n", errors: "")
+        )
         #expect(node.requests == [".ping"])
     }
 }

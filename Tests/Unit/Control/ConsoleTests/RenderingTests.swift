@@ -18,7 +18,8 @@ import TextProtocol
                 3 rows in set (0.012 s), 1 warning
 
 
-                """)
+                """
+        )
     }
 
     @Test func `the vertical form has a line a value`() {
@@ -30,7 +31,8 @@ import TextProtocol
                 1 row in set (0.012 s)
 
 
-                """)
+                """
+        )
     }
 
     @Test func `the tsv form is names and rows, as they came`() {
@@ -42,22 +44,39 @@ import TextProtocol
     }
 
     @Test func `a write tells what it did and where it stands`() {
-        #expect(shown("OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n", .table) == "1 row affected (0.012 s), insert id 7, gtid 0-1-42\n\n")
+        #expect(
+            shown("OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n", .table)
+                == "1 row affected (0.012 s), insert id 7, gtid 0-1-42\n\n"
+        )
         #expect(shown("OK affected=2 insert_id=0 warnings=3\n", .table) == "2 rows affected (0.012 s), 3 warnings\n\n")
-        #expect(shown("OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n", .tsv) == "OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n")
+        #expect(
+            shown("OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n", .tsv)
+                == "OK affected=1 insert_id=7 warnings=0 gtid=0-1-42\n"
+        )
         #expect(shown("OK pong node=1 role=master\n", .table) == "OK pong node=1 role=master\n")
     }
 
     @Test func `errors are told in MariaDB's manner, after the rows that came before`() {
-        #expect(shown("ERR 1146 42S02 Table 'a.b' doesn't exist\n", .table) == "ERROR 1146 (42S02): Table 'a.b' doesn't exist\n")
-        #expect(shown("ROWS a\nx\n\\. ERR CONNECTION-LOST 08007 gone\n", .tsv) == "a\nx\nERROR CONNECTION-LOST (08007): gone\n")
+        #expect(
+            shown("ERR 1146 42S02 Table 'a.b' doesn't exist\n", .table)
+                == "ERROR 1146 (42S02): Table 'a.b' doesn't exist\n"
+        )
+        #expect(
+            shown("ROWS a\nx\n\\. ERR CONNECTION-LOST 08007 gone\n", .tsv)
+                == "a\nx\nERROR CONNECTION-LOST (08007): gone\n"
+        )
     }
 
     @Test(arguments: [
-        ("abc", "abc", 3), ("é", "é", 1), ("漢字", "漢字", 4), ("e\u{301}", "e\u{301}", 1), ("a\tb\n", "a\\tb\\n", 6), ("\u{1B}[2J", "\\x1b[2J", 7),
-        ("\u{9B}x", "\\x9bx", 5), ("\u{202E}", "\\u202e", 6), ("😀", "😀", 2), ("", "", 0), ("\0", "\\0", 2),
+        ("abc", "abc", 3), ("é", "é", 1), ("漢字", "漢字", 4), ("e\u{301}", "e\u{301}", 1), ("a\tb\n", "a\\tb\\n", 6),
+        ("\u{1B}[2J", "\\x1b[2J", 7), ("\u{9B}x", "\\x9bx", 5), ("\u{202E}", "\\u202e", 6), ("😀", "😀", 2), ("", "", 0),
+        ("\0", "\\0", 2),
     ])
-    func `a value takes the columns it takes on a terminal, and moves no cursor`(value: String, bytes: String, width: Int) {
+    func `a value takes the columns it takes on a terminal, and moves no cursor`(
+        value: String,
+        bytes: String,
+        width: Int
+    ) {
         let text = DisplayText(value.utf8)
         #expect(String(decoding: text.bytes, as: UTF8.self) == bytes)
         #expect(text.width == width)
@@ -89,12 +108,17 @@ import TextProtocol
 
     @Test func `a cut value is told of`() {
         let wide = String(repeating: "x", count: 600)
-        #expect(shown("ROWS a\n\(wide)\n\\. rows=1\n", .table).contains("values wider than 512 columns are cut; \\G shows them whole"))
+        #expect(
+            shown("ROWS a\n\(wide)\n\\. rows=1\n", .table).contains(
+                "values wider than 512 columns are cut; \\G shows them whole"
+            )
+        )
         #expect(shown("ROWS a\n\(wide)\n\\. rows=1\n", .vertical).contains(wide))
     }
 
     @Test(arguments: [
-        ("SELECT 1;", false), ("create user a identified by 'x'", true), ("SET PASSWORD = 'x'", true), (".auth a b", true), (".ping", false),
+        ("SELECT 1;", false), ("create user a identified by 'x'", true), ("SET PASSWORD = 'x'", true),
+        (".auth a b", true), (".ping", false),
     ])
     func `what may hold a password stays out of the history`(statement: String, mayHoldSecret: Bool) {
         #expect(HistoryRule.mayContainPassword(statement) == mayHoldSecret)

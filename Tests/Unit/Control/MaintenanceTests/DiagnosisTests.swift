@@ -5,14 +5,28 @@ import Testing
 
 struct DiagnosisTests {
     /// Returns each finding's check and nodes, after `change` has altered the facts of one node.
-    private func checks(node: Int = 2, _ cluster: ClusterOverview = .healthy, offsetMs: Int = 0, _ change: (inout Inspection) -> Void) -> [String] {
+    private func checks(
+        node: Int = 2,
+        _ cluster: ClusterOverview = .healthy,
+        offsetMs: Int = 0,
+        _ change: (inout Inspection) -> Void
+    ) -> [String] {
         var facts = Inspection()
-        (facts[.memoryBytes], facts[.fsyncMicroseconds], facts[.certificateDaysLeft], facts[.keylessTableCount]) = (8 << 30, 900, 300, 0)
-        (facts[.variable, "innodb_buffer_pool_size"], facts[.variable, "sql_mode"], facts[.setting, "tls.nodes"]) = ("\(4 << 30)", "", "require")
+        (facts[.memoryBytes], facts[.fsyncMicroseconds], facts[.certificateDaysLeft], facts[.keylessTableCount]) = (
+            8 << 30, 900, 300, 0
+        )
+        (facts[.variable, "innodb_buffer_pool_size"], facts[.variable, "sql_mode"], facts[.setting, "tls.nodes"]) = (
+            "\(4 << 30)", "", "require"
+        )
         var all = [1: facts, 2: facts, 3: facts]
         change(&facts)
         all[node] = facts
-        let diagnosis = Diagnosis(cluster, inspections: all, clockOffsetsMs: [1: 0, 2: offsetMs], sharedKeys: ["tls.nodes"])
+        let diagnosis = Diagnosis(
+            cluster,
+            inspections: all,
+            clockOffsetsMs: [1: 0, 2: offsetMs],
+            sharedKeys: ["tls.nodes"]
+        )
         #expect(diagnosis.findings.allSatisfy { !$0.fix.isEmpty })
         return diagnosis.findings.map { "\($0.check) \($0.nodes)" }
     }
@@ -21,11 +35,24 @@ struct DiagnosisTests {
 
     @Test func `each condition is found on its node`() {
         #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(128 << 20)" } == [])
-        #expect(checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(128 << 20)", 200 << 20) } == ["buffer-pool [2]"])
         #expect(
-            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes], $0[.memoryBytes]) = ("\(256 << 20)", 9 << 30, 1 << 30) } == [])
+            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(128 << 20)", 200 << 20) } == [
+                "buffer-pool [2]"
+            ]
+        )
+        #expect(
+            checks {
+                ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes], $0[.memoryBytes]) = (
+                    "\(256 << 20)", 9 << 30, 1 << 30
+                )
+            } == []
+        )
         #expect(checks { $0[.unreachable, "3"] = "timed out" } == ["connection [3, 2]"])
-        #expect(checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(1 << 30)", 2 << 30) } == ["buffer-pool [2]"])
+        #expect(
+            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(1 << 30)", 2 << 30) } == [
+                "buffer-pool [2]"
+            ]
+        )
         #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(1 << 30)" } == [])
         #expect(checks { $0[.isDiskLow] = 1 } == ["disk-space [2]"])
         #expect(checks { $0[.fileBytes] = 60 << 30 } == ["disk-space [2]"])
@@ -37,13 +64,24 @@ struct DiagnosisTests {
 
     @Test func `a closed port is reported with the address that each node has tried`() throws {
         var (moved, released) = (Inspection(), Inspection())
-        (moved[.unreachable, "3"], moved[.unreachableAddress, "3"], released[.unreachable, "3"]) = ("refused", "moved:7001", "timed out")
-        let diagnosis = Diagnosis(.healthy, inspections: [1: moved, 2: released, 3: Inspection()], clockOffsetsMs: [:], sharedKeys: [])
+        (moved[.unreachable, "3"], moved[.unreachableAddress, "3"], released[.unreachable, "3"]) = (
+            "refused", "moved:7001", "timed out"
+        )
+        let diagnosis = Diagnosis(
+            .healthy,
+            inspections: [1: moved, 2: released, 3: Inspection()],
+            clockOffsetsMs: [:],
+            sharedKeys: []
+        )
         let messages = diagnosis.findings.map(\.message)
         let listed = try #require(ClusterOverview.healthy.member(3)).address
         #expect(messages.count == 2)
-        #expect(messages.contains { $0.hasPrefix("Node 3 runs, but moved:7001 cannot be reached from node 1 (refused).") })
-        #expect(messages.contains { $0.hasPrefix("Node 3 runs, but \(listed) cannot be reached from node 2 (timed out).") })
+        #expect(
+            messages.contains { $0.hasPrefix("Node 3 runs, but moved:7001 cannot be reached from node 1 (refused).") }
+        )
+        #expect(
+            messages.contains { $0.hasPrefix("Node 3 runs, but \(listed) cannot be reached from node 2 (timed out).") }
+        )
     }
 
     @Test func `differences between nodes are found`() {
@@ -55,26 +93,40 @@ struct DiagnosisTests {
     }
 
     @Test func `tables that were not listed are counted`() {
-        #expect(checks(node: 1) { ($0[.keyless, "`d`.`t`"], $0[.keylessTableCount]) = ("InnoDB", 70) } == ["table-without-key []", "more-tables []"])
+        #expect(
+            checks(node: 1) { ($0[.keyless, "`d`.`t`"], $0[.keylessTableCount]) = ("InnoDB", 70) } == [
+                "table-without-key []", "more-tables []",
+            ]
+        )
     }
 
     @Test func `variables that can hold secrets are hidden`() {
-        for name in ["file_key_management_filekey", "report_password", "init_connect", "hashicorp_key_management_token", "s3_secret_key"] {
+        for name in [
+            "file_key_management_filekey", "report_password", "init_connect", "hashicorp_key_management_token",
+            "s3_secret_key",
+        ] {
             #expect(Inspection.redacted("x", ofVariable: name) == "(hidden)")
         }
         #expect(Inspection.redacted("1G", ofVariable: "key_buffer_size") == "1G")
     }
 
-    @Test(arguments: [(256 << 20, "128M", "96M"), (2 << 30, "512M", "128M"), (8 << 30, "4G", "1G"), (256 << 30, "128G", "2G")])
+    @Test(arguments: [
+        (256 << 20, "128M", "96M"), (2 << 30, "512M", "128M"), (8 << 30, "4G", "1G"), (256 << 30, "128G", "2G"),
+    ])
     func `the database is sized from the memory`(memory: Int, pool: String, log: String) {
-        #expect(DatabaseSizing(memoryBytes: memory).options == ["innodb_buffer_pool_size": pool, "innodb_log_file_size": log])
+        #expect(
+            DatabaseSizing(memoryBytes: memory).options == [
+                "innodb_buffer_pool_size": pool, "innodb_log_file_size": log,
+            ]
+        )
     }
 
     @Test func `sizes are read and written`() {
         #expect(
             ["512M", "8g", "8GiB", "8", "G", "-1G", "8Gx", "99999999999T"].map(ByteSize.parse) == [
                 512 << 20, 8 << 30, 8 << 30, nil, nil, nil, nil, nil,
-            ])
+            ]
+        )
         #expect([0, 1536 << 20, 300 << 20].map(ByteSize.text) == ["0 KiB", "1.5 GiB", "300 MiB"])
     }
 }

@@ -8,7 +8,9 @@ extension ClusterOverview {
     static var healthy: ClusterOverview {
         let members = (1...3).map { id in
             var node = Member(id: id, address: "db\(id):7001")
-            (node.state, node.isMaster, node.votes, node.isServing) = (id == 1 ? .serving : .streaming, id == 1, true, true)
+            (node.state, node.isMaster, node.votes, node.isServing) = (
+                id == 1 ? .serving : .streaming, id == 1, true, true
+            )
             (node.applied, node.lagMs, node.version, node.databaseVersion) = (
                 Position(list: "0-1-\(id)"), id == 1 ? nil : 0, "0.2.0", "10.11.19-MariaDB"
             )
@@ -23,7 +25,9 @@ extension ClusterOverview {
     func without(_ id: Int) -> ClusterOverview {
         var cluster = self
         cluster.members[id - 1] = Member(id: id, address: "db\(id):7001")
-        (cluster.members[id - 1].votes, cluster.members[id - 1].problem, cluster.level) = (true, "does not answer", .warning)
+        (cluster.members[id - 1].votes, cluster.members[id - 1].problem, cluster.level) = (
+            true, "does not answer", .warning
+        )
         return cluster
     }
 }
@@ -34,32 +38,53 @@ struct OperationPlanTests {
     }
 
     @Test func `a rolling restart ends with the former master`() throws {
-        #expect(try OperationPlan(.rollingRestart, in: .healthy).steps == [.restart(2), .restart(3), .switchover(from: 1, to: 3), .restart(1)])
+        #expect(
+            try OperationPlan(.rollingRestart, in: .healthy).steps == [
+                .restart(2), .restart(3), .switchover(from: 1, to: 3), .restart(1),
+            ]
+        )
         #expect(refusal(.rollingRestart, .healthy.without(2)).hasPrefix("node 2 does not answer"))
     }
 
     @Test func `a master switches over before it is restarted or removed`() throws {
         #expect(try OperationPlan(.restart(1), in: .healthy).steps == [.switchover(from: 1, to: 3), .restart(1)])
-        #expect(try OperationPlan(.remove(1), in: .healthy.without(3)).steps == [.switchover(from: 1, to: 2), .remove(1)])
+        #expect(
+            try OperationPlan(.remove(1), in: .healthy.without(3)).steps == [.switchover(from: 1, to: 2), .remove(1)]
+        )
         #expect(refusal(.rebuild(1), .healthy).contains("is the master"))
     }
 
     @Test func `a plan that makes commits asynchronous says so`() throws {
         var cluster = ClusterOverview.healthy
         cluster.requiredCopies = 2
-        for (acks, isAsynchronous) in [(.automatic, true), (.majority, false), (.slaves(1), false)] as [(CommitAcks, Bool)] {
+        for (acks, isAsynchronous) in [(.automatic, true), (.majority, false), (.slaves(1), false)]
+            as [(CommitAcks, Bool)]
+        {
             cluster.acks = acks
             for request in [.remove(3), .setVote(3, false)] as [OperationPlan.Request] {
-                #expect(try OperationPlan(request, in: cluster).warnings.contains { $0.contains("asynchronous") } == isAsynchronous)
+                #expect(
+                    try OperationPlan(request, in: cluster).warnings.contains { $0.contains("asynchronous") }
+                        == isAsynchronous
+                )
             }
         }
     }
 
     @Test func `a plan warns when it endangers the quorum or acknowledged writes`() throws {
         #expect(try OperationPlan(.restart(2), in: .healthy).warnings == [])
-        #expect(try OperationPlan(.restart(2), in: .healthy.without(3)).warnings.contains { $0.contains("not a majority") })
-        #expect(try OperationPlan(.remove(3), in: .healthy.without(3)).warnings.contains { $0.contains("no automatic failover") })
-        #expect(try OperationPlan(.promote(2, force: true), in: .healthy.without(1)).warnings.contains { $0.contains("are lost") })
+        #expect(
+            try OperationPlan(.restart(2), in: .healthy.without(3)).warnings.contains { $0.contains("not a majority") }
+        )
+        #expect(
+            try OperationPlan(.remove(3), in: .healthy.without(3)).warnings.contains {
+                $0.contains("no automatic failover")
+            }
+        )
+        #expect(
+            try OperationPlan(.promote(2, force: true), in: .healthy.without(1)).warnings.contains {
+                $0.contains("are lost")
+            }
+        )
     }
 
     @Test func `impossible targets are refused`() {
@@ -71,7 +96,9 @@ struct OperationPlanTests {
     }
 
     @Test func `an overview survives its table`() {
-        for cluster in [ClusterOverview.healthy, .healthy.without(1)] { #expect(ClusterOverview(rows: cluster.rows) == cluster) }
+        for cluster in [ClusterOverview.healthy, .healthy.without(1)] {
+            #expect(ClusterOverview(rows: cluster.rows) == cluster)
+        }
         #expect(ClusterOverview(rows: [["1", "role", "master"]]) == nil)
     }
 }

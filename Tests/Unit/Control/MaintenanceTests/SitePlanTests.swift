@@ -7,28 +7,36 @@ import Testing
 
 extension ClusterOverview {
     /// Each letter is a node's site, and a capital one votes. Node 1 is master.
-    fileprivate static func inSites(_ layout: String, preferring preferred: String? = nil, lost: String = "") -> ClusterOverview {
+    fileprivate static func inSites(_ layout: String, preferring preferred: String? = nil, lost: String = "")
+        -> ClusterOverview
+    {
         var cluster = healthy
         cluster.members = layout.enumerated().map { index, letter in
             var node = Member(id: index + 1, address: "db\(index + 1):7001")
             (node.site, node.votes, node.isNonVoter) = (letter.lowercased(), letter.isUppercase, letter.isLowercase)
             guard node.site != lost else { return node }
-            (node.state, node.isMaster, node.isServing, node.lagMs) = (index == 0 ? .serving : .streaming, index == 0, true, 0)
+            (node.state, node.isMaster, node.isServing, node.lagMs) = (
+                index == 0 ? .serving : .streaming, index == 0, true, 0
+            )
             return node
         }
         let voters = cluster.members.count(where: \.votes)
-        (cluster.preferredSite, cluster.hasAutomaticFailover, cluster.requiredCopies) = (preferred, voters >= 3, voters >= 3 ? voters / 2 + 1 : 1)
+        (cluster.preferredSite, cluster.hasAutomaticFailover, cluster.requiredCopies) = (
+            preferred, voters >= 3, voters >= 3 ? voters / 2 + 1 : 1
+        )
         return cluster
     }
 }
 
 struct SitePlanTests {
     @Test(arguments: [
-        ("AAA", ""), ("ABC", "go go go"), ("AAB", "stop! go"), ("ABB", "go stop"), ("AABB", "stop stop"), ("AAAb", "stop! go"), ("AABBC", "go go go"),
-        ("Ab", "stop! go"),
+        ("AAA", ""), ("ABC", "go go go"), ("AAB", "stop! go"), ("ABB", "go stop"), ("AABB", "stop stop"),
+        ("AAAb", "stop! go"), ("AABBC", "go go go"), ("Ab", "stop! go"),
     ])
     func `the cost of each site's loss follows from its votes`(layout: String, expected: String) {
-        let losses = ClusterOverview.inSites(layout).siteLosses.map { ($0.writesContinue ? "go" : "stop") + ($0.mayLoseWrites ? "!" : "") }
+        let losses = ClusterOverview.inSites(layout).siteLosses.map {
+            ($0.writesContinue ? "go" : "stop") + ($0.mayLoseWrites ? "!" : "")
+        }
         #expect(losses.joined(separator: " ") == expected)
     }
 
@@ -36,15 +44,20 @@ struct SitePlanTests {
         var cluster = ClusterOverview.inSites("ABC")
         cluster.members[2].state = nil
         #expect(cluster.siteLosses.map(\.writesContinue) == [false, false, true])
-        #expect(ClusterOverview.inSites("AAAb", lost: "b").siteLosses.first?.sentence.contains("no current copy") == true)
+        #expect(
+            ClusterOverview.inSites("AAAb", lost: "b").siteLosses.first?.sentence.contains("no current copy") == true
+        )
     }
 
     @Test func `a planned move takes the votes along only if the site has none`() throws {
-        func steps(_ cluster: ClusterOverview) throws -> [OperationPlan.Step] { try OperationPlan(.switchoverToSite("b"), in: cluster).steps }
+        func steps(_ cluster: ClusterOverview) throws -> [OperationPlan.Step] {
+            try OperationPlan(.switchoverToSite("b"), in: cluster).steps
+        }
         #expect(try steps(.inSites("AABb", preferring: "a")) == [.switchover(from: 1, to: 3), .preferSite("b")])
         #expect(try steps(.inSites("AAAb")) == [.setVote(4, true), .switchover(from: 1, to: 4)])
         #expect(
-            try steps(.inSites("AAAbbbb")) == (4...6).map { .setVote($0, true) } + [.switchover(from: 1, to: 4)] + (1...3).map { .setVote($0, false) }
+            try steps(.inSites("AAAbbbb")) == (4...6).map { .setVote($0, true) } + [.switchover(from: 1, to: 4)]
+                + (1...3).map { .setVote($0, false) }
         )
         for cluster in [ClusterOverview.inSites("AAA"), .inSites("BAA"), .inSites("AAAb", lost: "b")] {
             #expect(throws: OperationPlan.Refusal.self) { try steps(cluster) }
@@ -53,26 +66,42 @@ struct SitePlanTests {
 
     @Test func `the survivors of a lost site get its votes`() throws {
         #expect(
-            try OperationPlan(.promote(5, force: true, isSiteLost: true), in: .inSites("AAAbbb", preferring: "a", lost: "a")).steps
-                == [.promote(5, force: true, isSiteLost: true)] + (1...3).map { .setVote($0, false) } + [.preferSite("b")]
-                + [5, 4, 6].map { .setVote($0, true) })
-        #expect(throws: OperationPlan.Refusal.self) { try OperationPlan(.promote(4, force: false), in: .inSites("AAAb", lost: "a")) }
+            try OperationPlan(
+                .promote(5, force: true, isSiteLost: true),
+                in: .inSites("AAAbbb", preferring: "a", lost: "a")
+            ).steps
+                == [.promote(5, force: true, isSiteLost: true)] + (1...3).map { .setVote($0, false) } + [
+                    .preferSite("b")
+                ]
+                + [5, 4, 6].map { .setVote($0, true) }
+        )
+        #expect(throws: OperationPlan.Refusal.self) {
+            try OperationPlan(.promote(4, force: false), in: .inSites("AAAb", lost: "a"))
+        }
     }
 
     @Test func `a restart keeps the master in its site, and a switchover elsewhere warns`() throws {
         #expect(try OperationPlan(.restart(1), in: .inSites("ABAb")).steps.first == .switchover(from: 1, to: 3))
-        #expect(try OperationPlan(.switchover(to: 2), in: .inSites("ABA", preferring: "a")).warnings.first?.contains("hand back") == true)
+        #expect(
+            try OperationPlan(.switchover(to: 2), in: .inSites("ABA", preferring: "a")).warnings.first?.contains(
+                "hand back"
+            ) == true
+        )
     }
 
     @Test func `doctor finds what a node lacks to do the master's work`() {
         var (master, slave) = (Inspection(), Inspection())
         (slave[.configurationVersion], slave[.keylessTableCount]) = (0, 0)
-        for (name, kind) in ["ed25519": "plugin", "mariadb-backup": "program", "backup.repository": "setting", "tls.certificate": "setting"] {
+        for (name, kind) in [
+            "ed25519": "plugin", "mariadb-backup": "program", "backup.repository": "setting",
+            "tls.certificate": "setting",
+        ] {
             master[.feature, name] = kind
         }
         (master[.fingerprint, "backup"], slave[.fingerprint, "backup"]) = ("1", "2")
         #expect(
             TakeoverReadiness(node: 2, facts: slave, master: master).findings.map(\.check)
-                == ["backup", "takeover-backup", "takeover-plugin", "takeover-program", "takeover-setting"])
+                == ["backup", "takeover-backup", "takeover-plugin", "takeover-program", "takeover-setting"]
+        )
     }
 }

@@ -15,13 +15,19 @@ struct UpgradePlanTests {
         cluster.members = layout.enumerated().map { index, letter in
             var node = ClusterOverview.Member(id: index + 1, address: "db\(index + 1):7001")
             (node.votes, node.databaseVersion) = (true, letter.lowercased() == "o" ? "10.11.19" : "11.8.10")
-            (node.state, node.isMaster, node.isServing, node.lagMs) = (letter.isUppercase ? .serving : .streaming, letter.isUppercase, true, 0)
+            (node.state, node.isMaster, node.isServing, node.lagMs) = (
+                letter.isUppercase ? .serving : .streaming, letter.isUppercase, true, 0
+            )
             return node
         }
         return cluster
     }
 
-    private func plan(_ request: UpgradePlan.Request, _ cluster: ClusterOverview, _ change: (inout UpgradePlan.Facts) -> Void = { _ in }) throws
+    private func plan(
+        _ request: UpgradePlan.Request,
+        _ cluster: ClusterOverview,
+        _ change: (inout UpgradePlan.Facts) -> Void = { _ in }
+    ) throws
         -> UpgradePlan
     {
         var facts = UpgradePlan.Facts(now: Self.now)
@@ -31,7 +37,11 @@ struct UpgradePlanTests {
     }
 
     @Test func `the slaves are upgraded first, and each is verified`() throws {
-        #expect(try plan(.advance, cluster("Ooo")) { $0.record.backedUpAt = Moment(seconds: 0) }.steps == [.backUp, .verify])
+        #expect(
+            try plan(.advance, cluster("Ooo")) { $0.record.backedUpAt = Moment(seconds: 0) }.steps == [
+                .backUp, .verify,
+            ]
+        )
         let second = try plan(.advance, cluster("Ono"))
         #expect(second.steps == [.verify] && !second.needsConfirmation && second.next[0].hasPrefix("On node 3"))
         var ready = cluster("Onn")
@@ -62,7 +72,11 @@ struct UpgradePlanTests {
     @Test func `the way back is open until the older node fails or the operator gives it up`() throws {
         var switched = cluster("oNn")
         func choose(_ facts: inout UpgradePlan.Facts) { facts.record.chosenSeries = Self.new }
-        #expect(try plan(.revert, switched, choose).steps == [.verify, .switchover(from: 2, to: 1), .forget, .awaitNewBackup])
+        #expect(
+            try plan(.revert, switched, choose).steps == [
+                .verify, .switchover(from: 2, to: 1), .forget, .awaitNewBackup,
+            ]
+        )
         #expect(throws: OperationPlan.Refusal.self) {
             try plan(.revert, switched) { ($0.record.chosenSeries, $0.record.isFinished) = (Self.new, true) }
         }

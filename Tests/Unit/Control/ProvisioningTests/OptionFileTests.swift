@@ -6,7 +6,9 @@ import Testing
 @testable import Provisioning
 
 struct OptionFileTests {
-    private func options(_ bytes: [UInt8]) throws -> [String] { try file(bytes).lines.map { "\($0.option.name)=\($0.option.value)" } }
+    private func options(_ bytes: [UInt8]) throws -> [String] {
+        try file(bytes).lines.map { "\($0.option.name)=\($0.option.value)" }
+    }
 
     private func file(_ bytes: [UInt8]) throws -> OptionFile {
         var template = Array("/tmp/ddbnode-my.XXXXXX".utf8CString)
@@ -18,9 +20,9 @@ struct OptionFileTests {
     }
 
     @Test(arguments: [
-        ("sql-mode = ANSI # a comment", "sql_mode=ANSI"), ("\tslow_query_log  ", "slow_query_log=ON"), ("sql_mode =", "sql_mode="),
-        (#"init_connect = "SET @a = '#'" # the "first" one"#, "init_connect=SET @a = '#'"), (#"a = 'b' # isn't 'c'"#, "a=b"),
-        (#"a = "b\"c\sd""#, #"a=b"c d"#),
+        ("sql-mode = ANSI # a comment", "sql_mode=ANSI"), ("\tslow_query_log  ", "slow_query_log=ON"),
+        ("sql_mode =", "sql_mode="), (#"init_connect = "SET @a = '#'" # the "first" one"#, "init_connect=SET @a = '#'"),
+        (#"a = 'b' # isn't 'c'"#, "a=b"), (#"a = "b\"c\sd""#, #"a=b"c d"#),
     ])
     func `a line has the value that the server reads`(line: String, option: String) throws {
         #expect(try options(Array("[mysqld]\n\(line)\n".utf8)) == [option])
@@ -37,7 +39,8 @@ struct OptionFileTests {
     }
 
     @Test func `only the groups of this server and series apply`() throws {
-        let text = "[client]\na=1\n[MySQLd] # main\nb=2\n[mariadb-10.5]\nc=3\n[mariadb-10.11]\nd=4\n; e=5\n[mysqld_safe]\nf=6"
+        let text =
+            "[client]\na=1\n[MySQLd] # main\nb=2\n[mariadb-10.5]\nc=3\n[mariadb-10.11]\nd=4\n; e=5\n[mysqld_safe]\nf=6"
         #expect(try options(Array(text.utf8)) == ["b=2", "d=4"])
     }
 
@@ -48,11 +51,18 @@ struct OptionFileTests {
 
     @Test(
         arguments: [
-            ([10, 11], [:], "latin1 -"), ([10, 11], ["character_set_server": "utf8mb4"], "utf8mb4 -"), ([11, 8], [:], "- utf8mb4_uca1400_ai_ci"),
-            ([11, 8], ["character_set_server": "latin1"], "latin1 -"), ([11, 8], ["collation_server": "utf8mb4_bin"], "- utf8mb4_bin"),
-            ([11, 8], ["character_set_collations": "utf8mb4=utf8mb4_bin"], "- utf8mb4_bin"), ([11, 8], ["character_set_collations": ""], "- -"),
-        ] as [([Int], [String: String], String)])
-    func `a server keeps the default collation of its version`(version: [Int], given: [String: String], expected: String) {
+            ([10, 11], [:], "latin1 -"), ([10, 11], ["character_set_server": "utf8mb4"], "utf8mb4 -"),
+            ([11, 8], [:], "- utf8mb4_uca1400_ai_ci"), ([11, 8], ["character_set_server": "latin1"], "latin1 -"),
+            ([11, 8], ["collation_server": "utf8mb4_bin"], "- utf8mb4_bin"),
+            ([11, 8], ["character_set_collations": "utf8mb4=utf8mb4_bin"], "- utf8mb4_bin"),
+            ([11, 8], ["character_set_collations": ""], "- -"),
+        ] as [([Int], [String: String], String)]
+    )
+    func `a server keeps the default collation of its version`(
+        version: [Int],
+        given: [String: String],
+        expected: String
+    ) {
         let options = OptionFile.keepingCharacterSet(given, of: ServerSeries(version[0], version[1]))
         #expect("\(options["character_set_server"] ?? "-") \(options["collation_server"] ?? "-")" == expected)
     }

@@ -6,7 +6,11 @@ import Testing
 struct DefinitionTests {
     private func name(_ text: String) -> DefinitionName { DefinitionName(.table, database: "d", name: text) }
 
-    private func page(_ digests: KeyValuePairs<String, String>, end: String? = nil, trait: DefinitionPage.Entry.Trait? = nil) -> DefinitionPage {
+    private func page(
+        _ digests: KeyValuePairs<String, String>,
+        end: String? = nil,
+        trait: DefinitionPage.Entry.Trait? = nil
+    ) -> DefinitionPage {
         var page = DefinitionPage()
         page.entries = digests.map { DefinitionPage.Entry(name($0.key), digest: $0.value, trait: trait) }
         page.end = end.map(name)
@@ -14,14 +18,21 @@ struct DefinitionTests {
     }
 
     @Test func `two pages are compared only as far as both reach`() {
-        let (details, end) = page(["a": "1", "c": "1", "d": "1"], end: "d").differences(from: page(["a": "2", "b": "1", "c": "1"], end: "c"))
-        #expect(details == [name("a"): "its definition differs", name("b"): "it is here, and not on the master"] && end == name("c"))
+        let (details, end) = page(["a": "1", "c": "1", "d": "1"], end: "d").differences(
+            from: page(["a": "2", "b": "1", "c": "1"], end: "c")
+        )
+        #expect(
+            details == [name("a"): "its definition differs", name("b"): "it is here, and not on the master"]
+                && end == name("c")
+        )
     }
 
     @Test func `an expired event and a damaged table are no difference`() {
         #expect(page(["a": "1"], trait: .expiring).differences(from: page([:])).details.isEmpty)
         #expect(page(["a": ""], trait: .unreadable).differences(from: page(["a": "1"])).details.isEmpty)
-        #expect(page(["a": "1"], trait: .expiring).differences(from: page(["a": "2"], trait: .expiring)).details.count == 1)
+        #expect(
+            page(["a": "1"], trait: .expiring).differences(from: page(["a": "2"], trait: .expiring)).details.count == 1
+        )
     }
 
     @Test(arguments: DefinitionName.Kind.allCases)
@@ -29,7 +40,9 @@ struct DefinitionTests {
         let object = DefinitionName(kind, database: "d", name: "x (table)")
         let node = try #require(NodeID("2"))
         let table = TableName(database: "d", table: "x (table)")
-        let known = try #require(KnownDifferences(text: KnownDifferences([.init(node, object.entry), .init(node, table)]).serialized))
+        let known = try #require(
+            KnownDifferences(text: KnownDifferences([.init(node, object.entry), .init(node, table)]).serialized)
+        )
         #expect(known.definitions(on: node) == [object] && known.ofTables.tables == [table])
     }
 
@@ -55,7 +68,9 @@ struct DefinitionTests {
         pending.began([table])
         pending.finished(missing: [absent], nowMs: 0)
         #expect(
-            pending.dueTables(replicating: [present], nowMs: 60_000).isEmpty && pending.dueTables(replicating: [absent], nowMs: 60_000) == [table])
+            pending.dueTables(replicating: [present], nowMs: 60_000).isEmpty
+                && pending.dueTables(replicating: [absent], nowMs: 60_000) == [table]
+        )
         pending.began([table])
         pending.add(table, slaves: [present])
         pending.finished(missing: [], nowMs: 0)

@@ -9,30 +9,42 @@ import Testing
     private static let name = TableName(database: "a`b", table: "t")
     private static let range = KeyRange(after: Key(["1", "6162"]), through: Key(["2", ""]))
     private static let shape = TableSchema(
-        kind: .table, definition: "CREATE TABLE …", engine: "InnoDB", isTransactional: true,
+        kind: .table,
+        definition: "CREATE TABLE …",
+        engine: "InnoDB",
+        isTransactional: true,
         columns: [
-            ColumnSchema(name: "id", type: "int"), ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
+            ColumnSchema(name: "id", type: "int"),
+            ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
             ColumnSchema(name: "f", type: "float"), ColumnSchema(name: "e", type: "enum"),
-        ], index: "PRIMARY",
+        ],
+        index: "PRIMARY",
         key: [
-            ColumnSchema(name: "id", type: "int"), ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
-        ])
+            ColumnSchema(name: "id", type: "int"),
+            ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
+        ]
+    )
 
     @Test(arguments: [
-        VerifyRequest.prepareSnapshot, .listNodes, .pauseApplying, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8), .readSchema(name, atLeast: 9),
-        .listTables(database: nil, table: nil, after: nil), .listTables(database: "d", table: "t", after: TableName(database: "d", table: nil)),
-        .findBoundary(table: name, range: range, row: 500), .checksum(table: name, range: .all), .checksum(table: name, range: range),
+        VerifyRequest.prepareSnapshot, .listNodes, .pauseApplying, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8),
+        .readSchema(name, atLeast: 9), .listTables(database: nil, table: nil, after: nil),
+        .listTables(database: "d", table: "t", after: TableName(database: "d", table: nil)),
+        .findBoundary(table: name, range: range, row: 500), .checksum(table: name, range: .all),
+        .checksum(table: name, range: range),
         .listRows(table: name, range: KeyRange(after: Key(["1", "61"])), rowsMax: 400),
         .storeDifferences(KnownDifferences()),
-        .storeDifferences(KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])),
+        .storeDifferences(
+            KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])
+        ),
     ])
     func `a request is read as it was written`(request: VerifyRequest) {
         #expect(VerifyRequest(request.wireFields) == request && JSON.decode(JSON.encode(request)) == request)
     }
 
     @Test(arguments: [
-        [], ["drop"], ["hold", "x"], ["snapshot", "-1"], ["cut", "d", "t", "0", "0", "0"], ["sum", "d", "t", "1"], ["sum", "d", "t", "1", nil, "0"],
-        ["list", "d", "t", "401", "0", "0"], ["keep"], ["keep", "2\0d"], ["keep", "x\0d\0t\0"], ["keep", "2\0d\0t"],
+        [], ["drop"], ["hold", "x"], ["snapshot", "-1"], ["cut", "d", "t", "0", "0", "0"], ["sum", "d", "t", "1"],
+        ["sum", "d", "t", "1", nil, "0"], ["list", "d", "t", "401", "0", "0"], ["keep"], ["keep", "2\0d"],
+        ["keep", "x\0d\0t\0"], ["keep", "2\0d\0t"],
     ])
     func `what is no request is refused`(fields: [String?]) { #expect(VerifyRequest(fields)?.isWellFormed != true) }
 
@@ -45,8 +57,12 @@ import Testing
         #expect(VerifyReply(nil, sequence: 3).appliedSequence == 3)
     }
 
-    @Test(arguments: [VerifyError.schemaChanged("1412"), .positionMissed, .catchUpTimedOut("x"), .busy, .failed("y"), .nodeLost("z")])
-    func `a problem is read as it was written`(problem: VerifyError) { #expect(VerifyError(problem.wireFields) == problem) }
+    @Test(arguments: [
+        VerifyError.schemaChanged("1412"), .positionMissed, .catchUpTimedOut("x"), .busy, .failed("y"), .nodeLost("z"),
+    ])
+    func `a problem is read as it was written`(problem: VerifyError) {
+        #expect(VerifyError(problem.wireFields) == problem)
+    }
 
     @Test func `statements name a range by its key`() throws {
         let sql = ChecksumSQL(Self.name, Self.shape)
@@ -55,11 +71,16 @@ import Testing
                 SELECT `id`,HEX(`s`) FROM `a``b`.`t` FORCE INDEX (`PRIMARY`) WHERE `id`>=1 AND \
                 (`id`>1 OR (`id`=1 AND `s`>_utf8mb4 X'6162' COLLATE utf8mb4_bin)) AND `id`<=2 AND \
                 (`id`<2 OR (`id`=2 AND `s`<=_utf8mb4 X'' COLLATE utf8mb4_bin)) ORDER BY `id`,`s` LIMIT 499,1
-                """)
+                """
+        )
         #expect(
             try #require(sql.selectChecksum(.all)).contains(
-                "CONCAT_WS('|',COALESCE(CONCAT(LENGTH(`id`),':',`id`),'N'),COALESCE(CONCAT(LENGTH(CAST(`s` AS BINARY)),':',CAST(`s` AS BINARY)),'N'),"
-            ))
+                """
+                CONCAT_WS('|',COALESCE(CONCAT(LENGTH(`id`),':',`id`),'N'),COALESCE(CONCAT(LENGTH(CAST(`s` AS \
+                BINARY)),':',CAST(`s` AS BINARY)),'N'),
+                """
+            )
+        )
     }
 
     @Test(arguments: [["1' OR '1", "61"], ["1", "6"], ["1", "6z"], ["1"], ["", "61"], ["1;", "61"]])
@@ -71,15 +92,24 @@ import Testing
         let column = ColumnSchema(name: "id", type: "bigint")
         let other = TableSchema(kind: .table, definition: "x", columns: [column])
         #expect(Self.shape.describeDifference(other) == "column id bigint here, id int on the master")
-        #expect(other.describeDifference(TableSchema(kind: .table, definition: "x", columns: [])) == "column id bigint is missing here")
         #expect(
-            TableSchema(kind: .table, definition: "a\n  KEY b\n)").describeDifference(TableSchema(kind: .table, definition: "a\n  KEY c\n)"))
-                == "its definition differs: KEY c here, KEY b on the master")
+            other.describeDifference(TableSchema(kind: .table, definition: "x", columns: []))
+                == "column id bigint is missing here"
+        )
+        #expect(
+            TableSchema(kind: .table, definition: "a\n  KEY b\n)").describeDifference(
+                TableSchema(kind: .table, definition: "a\n  KEY c\n)")
+            )
+                == "its definition differs: KEY c here, KEY b on the master"
+        )
     }
 
     @Test func `the next AUTO_INCREMENT is no part of a definition`() {
         #expect(
-            SchemaQueries.withoutAutoIncrement("CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB AUTO_INCREMENT=41 CHARSET=utf8mb4")
-                == "CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB CHARSET=utf8mb4")
+            SchemaQueries.withoutAutoIncrement(
+                "CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB AUTO_INCREMENT=41 CHARSET=utf8mb4"
+            )
+                == "CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB CHARSET=utf8mb4"
+        )
     }
 }

@@ -11,9 +11,12 @@ private struct Tables {
 
     private func within(_ range: KeyRange, _ node: NodeID) -> [(Int, String)] {
         let (low, high) = (
-            range.exclusiveStart.flatMap { Int($0.columnValues[0]) } ?? .min, range.inclusiveEnd.flatMap { Int($0.columnValues[0]) } ?? .max
+            range.exclusiveStart.flatMap { Int($0.columnValues[0]) } ?? .min,
+            range.inclusiveEnd.flatMap { Int($0.columnValues[0]) } ?? .max
         )
-        return (rows[node.rawValue] ?? [:]).filter { $0.key > low && $0.key <= high }.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        return (rows[node.rawValue] ?? [:]).filter { $0.key > low && $0.key <= high }.sorted { $0.key < $1.key }.map {
+            ($0.key, $0.value)
+        }
     }
 
     /// Runs a comparison to its end.
@@ -30,15 +33,28 @@ private struct Tables {
                     Dictionary(
                         uniqueKeysWithValues: nodes.map { node in
                             let found = within(range, node)
-                            return (node, RangeChecksum(rows: found.count, sum: found.map { "\($0)=\($1)" }.joined(separator: ",")))
-                        }))
+                            return (
+                                node,
+                                RangeChecksum(
+                                    rows: found.count,
+                                    sum: found.map { "\($0)=\($1)" }.joined(separator: ",")
+                                )
+                            )
+                        }
+                    )
+                )
             case .listRows(let range, let most, let nodes):
                 listed += 1
                 action = comparison.receiveRowDigests(
                     Dictionary(
                         uniqueKeysWithValues: nodes.map { node in
-                            (node, within(range, node).prefix(most).map { RowDigest(key: Key([String($0)]), digest: $1) })
-                        }))
+                            (
+                                node,
+                                within(range, node).prefix(most).map { RowDigest(key: Key([String($0)]), digest: $1) }
+                            )
+                        }
+                    )
+                )
             case .finished: return
             }
         }
@@ -54,7 +70,9 @@ private func compared(_ tables: inout Tables, isKeyed: Bool = true) -> TableComp
     return comparison
 }
 
-private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithValues: (0..<count).map { ($0 * 3, "v\($0)") }) }
+private func filled(_ count: Int) -> [Int: String] {
+    Dictionary(uniqueKeysWithValues: (0..<count).map { ($0 * 3, "v\($0)") })
+}
 
 @Suite struct TableComparisonTests {
     @Test func `equal tables are summed chunk by chunk and nothing is listed`() {
@@ -79,7 +97,10 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         tables.rows[2]?[9000] = nil
         tables.rows[3]?[14_998] = "more"
         let comparison = compared(&tables)
-        #expect(comparison.differencesByNode[nodes[1]]?.summary(key) == "1 row changed: (6000); 1 row missing: (9000) (by id)")
+        #expect(
+            comparison.differencesByNode[nodes[1]]?.summary(key)
+                == "1 row changed: (6000); 1 row missing: (9000) (by id)"
+        )
         #expect(comparison.differencesByNode[nodes[2]]?.summary(key) == "1 row extra: (14998) (by id)")
         #expect(comparison.rowsCompared == 5000)
         #expect(tables.listed == 3)
@@ -105,8 +126,14 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         var tables = Tables(rows: [1: filled(10), 2: filled(9), 3: filled(10)])
         tables.rows[3]?[0] = "other"
         let comparison = compared(&tables, isKeyed: false)
-        #expect(comparison.differencesByNode[nodes[1]]?.summary([]) == "9 rows here, 10 on the master; no usable key to identify them")
-        #expect(comparison.differencesByNode[nodes[2]]?.summary([]) == "10 rows, as on the master, with other values; no usable key to identify them")
+        #expect(
+            comparison.differencesByNode[nodes[1]]?.summary([])
+                == "9 rows here, 10 on the master; no usable key to identify them"
+        )
+        #expect(
+            comparison.differencesByNode[nodes[2]]?.summary([])
+                == "10 rows, as on the master, with other values; no usable key to identify them"
+        )
         #expect(tables.sums == 1)
     }
 
@@ -117,7 +144,10 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         #expect(comparison.receiveBoundary(at: end) == .checksum(KeyRange(through: end), on: nodes))
         comparison.dropNode(nodes[1])
         let sum = RangeChecksum(rows: 1000, sum: "1")
-        #expect(comparison.receiveChecksums([nodes[0]: sum, nodes[2]: sum]) == .findBoundary(KeyRange(after: end), row: 1000, on: nodes[0]))
+        #expect(
+            comparison.receiveChecksums([nodes[0]: sum, nodes[2]: sum])
+                == .findBoundary(KeyRange(after: end), row: 1000, on: nodes[0])
+        )
         comparison.dropNode(nodes[2])
         #expect(comparison.receiveBoundary(at: nil) == .checksum(KeyRange(after: end), on: [nodes[0]]))
         #expect(comparison.receiveChecksums([nodes[0]: sum]) == .finished)

@@ -11,7 +11,10 @@ import Testing
         record.ticked(nowMs: hourMs)
         #expect(record.dueAtMs(intervalMs: 24 * hourMs) == 2 * hourMs)
         record.ended(summary: "done", isComplete: true, nowMs: 2 * hourMs)
-        #expect(record.dueAtMs(intervalMs: 24 * hourMs) == 26 * hourMs && !record.isOverdue(intervalMs: 24 * hourMs, nowMs: 50 * hourMs))
+        #expect(
+            record.dueAtMs(intervalMs: 24 * hourMs) == 26 * hourMs
+                && !record.isOverdue(intervalMs: 24 * hourMs, nowMs: 50 * hourMs)
+        )
         record.ended(summary: "done", isComplete: false, nowMs: 100 * hourMs)
         #expect(record.dueAtMs(intervalMs: 24 * hourMs) == 106 * hourMs)
         record.ticked(nowMs: 3 * hourMs)
@@ -37,7 +40,10 @@ import Testing
         #expect(planner.ticked(slaves: [slave: 0], hasDifferences: false, isDue: true, nowMs: 1) == nil)
         planner.ended(isFinished: false, nowMs: 1)
         #expect(planner.ticked(slaves: [slave: 0], hasDifferences: false, isDue: true, nowMs: 2) == nil)
-        #expect(planner.ticked(slaves: [slave: 0], hasDifferences: false, isDue: true, nowMs: 1 + VerifyPlanner.retryMs) == .allTables)
+        #expect(
+            planner.ticked(slaves: [slave: 0], hasDifferences: false, isDue: true, nowMs: 1 + VerifyPlanner.retryMs)
+                == .allTables
+        )
         #expect(VerifyPlanner.restMs(afterWorkMs: 200, loadPercent: 10) == 1800)
     }
 }

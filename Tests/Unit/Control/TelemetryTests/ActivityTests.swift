@@ -13,7 +13,9 @@ struct ActivityTests {
         return totals
     }
 
-    private func row(_ id: UInt, _ cause: WaitCause?, blockedBy blocker: UInt? = nil, ms: Int = 60_000) -> SessionActivity {
+    private func row(_ id: UInt, _ cause: WaitCause?, blockedBy blocker: UInt? = nil, ms: Int = 60_000)
+        -> SessionActivity
+    {
         var row = SessionActivity()
         (row.session, row.connection, row.cause, row.blocker, row.elapsedMs) = (UInt32(id), id, cause, blocker, ms)
         return row
@@ -30,7 +32,10 @@ struct ActivityTests {
     @Test func `trimming loses no time, and the result survives its encoding`() {
         var many = totals(Dictionary(uniqueKeysWithValues: (1...100).map { ("s\($0)", $0) }))
         many.trim(statementsMax: 3, marksMax: 1)
-        #expect(many.sortedStatements.map(\.key) == [ActivityTotals.othersText, "s100", "s99", "s98"] && many.time.totalUs == 5050)
+        #expect(
+            many.sortedStatements.map(\.key) == [ActivityTotals.othersText, "s100", "s99", "s98"]
+                && many.time.totalUs == 5050
+        )
         #expect(JSON.decode(JSON.encode(many)) == many)
     }
 
@@ -41,11 +46,17 @@ struct ActivityTests {
             report.add(totals(["s": us]), at: period.since)
             return report
         }
-        let merged = ActivityReport(period, copies: [[1: report(5), 2: report(100)], [1: report(7)], [2: report(100)]])
+        let merged = ActivityReport(
+            period,
+            copies: [[1: report(5), 2: report(100)], [1: report(7)], [2: report(100)]]
+        )
         #expect(merged.totals.time.totalUs == 107 && merged.steps[period.since]?.totalUs == 107)
     }
 
-    @Test(arguments: [(900, 0, 10), (7200, 7100, 60), (10_800, 0, 60), (86_400, 0, 600), (200_000, 199_990, 600), (9_000_000, 0, 3600)])
+    @Test(arguments: [
+        (900, 0, 10), (7200, 7100, 60), (10_800, 0, 60), (86_400, 0, 600), (200_000, 199_990, 600),
+        (9_000_000, 0, 3600),
+    ])
     func `a period is read at the finest level that has it`(since: Int, until: Int, step: Int) {
         let now = 1_800_000_007
         #expect(ActivityLevel.covering(since: now - since, until: now - until, now: now)?.stepSeconds == step)
@@ -55,15 +66,27 @@ struct ActivityTests {
     @Test func `the end of a chain is reported after five seconds, unless its transactions change`() {
         var (watch, busy) = (BlockingWatch(), BlockingWatch())
         for nowMs in [0, 4000, 6000] {
-            _ = watch.sampled([row(1, nil), row(2, .rowLock, blockedBy: 1), row(3, .rowLock, blockedBy: 2)], graceMs: 0, nowMs: nowMs)
+            _ = watch.sampled(
+                [row(1, nil), row(2, .rowLock, blockedBy: 1), row(3, .rowLock, blockedBy: 2)],
+                graceMs: 0,
+                nowMs: nowMs
+            )
             _ = busy.sampled([row(1, .running, ms: 20), row(2, .rowLock, blockedBy: 1)], graceMs: 0, nowMs: nowMs)
             #expect(watch.worst?.waiterCount == (nowMs < 5000 ? nil : 2) && busy.worst == nil)
         }
         #expect([row(1, .rowLock, blockedBy: 2), row(2, .rowLock, blockedBy: 1)].rootBlockers.isEmpty)
     }
 
-    @Test(arguments: [(1000, false, false, 1), (0, false, false, 0), (9000, false, false, 0), (1000, true, false, 0), (1000, false, true, 0)])
-    func `only a certain blocker of queued DDL is ended, after the grace period`(graceMs: Int, isGuessed: Bool, isInAttempts: Bool, ended: Int) {
+    @Test(arguments: [
+        (1000, false, false, 1), (0, false, false, 0), (9000, false, false, 0), (1000, true, false, 0),
+        (1000, false, true, 0),
+    ])
+    func `only a certain blocker of queued DDL is ended, after the grace period`(
+        graceMs: Int,
+        isGuessed: Bool,
+        isInAttempts: Bool,
+        ended: Int
+    ) {
         var (watch, alter) = (BlockingWatch(), row(2, .metadataLock, blockedBy: 1))
         (alter.isDDL, alter.isBlockerGuessed, alter.isInAttempts) = (true, isGuessed, isInAttempts)
         #expect(watch.sampled([row(1, nil), alter], graceMs: graceMs, nowMs: 100_000).isEmpty)

@@ -22,7 +22,10 @@ import Testing
         var (durations, out) = (LatencyHistogram(), PrometheusWriter())
         for time in [2500, 2501, 2_000_000_000] { durations.add(microseconds: time) }
         out.writeHistograms("t", "Times.", [("", durations)])
-        for line in [#"{le="0.001"} 0"#, #"{le="0.0025"} 1"#, #"{le="100"} 2"#, #"{le="+Inf"} 3"#, "_sum 2000.005001", "_count 3"] {
+        for line in [
+            #"{le="0.001"} 0"#, #"{le="0.0025"} 1"#, #"{le="100"} 2"#, #"{le="+Inf"} 3"#, "_sum 2000.005001",
+            "_count 3",
+        ] {
             #expect(out.text.contains(line + "\n"))
         }
     }

@@ -9,22 +9,44 @@ import Testing
 @Suite struct JudgingTests {
     /// Of a master and these others; a `voting` one is the witness, and a `silent` one streamed a while ago.
     private func tolerated(_ states: String, copies: Int, inSync: [NodeID]? = nil) -> Int {
-        let all = zip((1...9).compactMap { NodeID(rawValue: $0) }, ["serving"] + states.split(separator: " ").map(String.init))
-        let members = all.map { Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: $1 == "voting" ? .witness : .voter) }
+        let all = zip(
+            (1...9).compactMap { NodeID(rawValue: $0) },
+            ["serving"] + states.split(separator: " ").map(String.init)
+        )
+        let members = all.map {
+            Member(
+                id: $0,
+                uuid: "\($0)",
+                address: NodeAddress(host: "a", port: 1),
+                kind: $1 == "voting" ? .witness : .voter
+            )
+        }
         let nodes = all.map { id, state in
             NodeStatus(
-                id: id, role: .slave, address: "a:1", state: state == "silent" ? .streaming : MemberState(name: state), received: .start,
-                applied: .start, lagMs: 0,
-                lastSeenMs: state == "silent" ? 1001 : 0)
+                id: id,
+                role: .slave,
+                address: "a:1",
+                state: state == "silent" ? .streaming : MemberState(name: state),
+                received: .start,
+                applied: .start,
+                lagMs: 0,
+                lastSeenMs: state == "silent" ? 1001 : 0
+            )
         }
         let configuration = MemberSet(stamp: MemberSet.unknown.stamp, members: members)
-        return Redundancy(nodes, heardWithinMs: 1000).failuresTolerated(in: configuration, copies: copies, inSync: inSync)
+        return Redundancy(nodes, heardWithinMs: 1000).failuresTolerated(
+            in: configuration,
+            copies: copies,
+            inSync: inSync
+        )
     }
 
     @Test func `what a cluster tolerates goes by votes, copies and heirs`() {
         #expect(tolerated("streaming catching-up", copies: 2) == 1)
         #expect(tolerated("streaming streaming", copies: 3) == 0)
-        for state in ["away", "silent", "apply-failed", "disk-full"] { #expect(tolerated("streaming \(state)", copies: 2) == 0) }
+        for state in ["away", "silent", "apply-failed", "disk-full"] {
+            #expect(tolerated("streaming \(state)", copies: 2) == 0)
+        }
         #expect(tolerated("streaming streaming streaming streaming", copies: 3) == 2)
         #expect(tolerated("streaming voting", copies: 2) == 1)
         #expect(tolerated("streaming voting", copies: 1, inSync: []) == 0)
@@ -34,20 +56,34 @@ import Testing
     @Test func `a slave that does not know its lag is too far behind`() {
         var node = NodeReport()
         (node.role, node.isServing, node.lagMs) = (.slave, true, 1500)
-        #expect(["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false])
-        #expect(["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [.bytes(16384), .bytes(10), nil, nil, nil, nil])
+        #expect(
+            ["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false]
+        )
+        #expect(
+            ["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [
+                .bytes(16384), .bytes(10), nil, nil, nil, nil,
+            ]
+        )
         #expect(NodeReport(rows: node.wireRows) == node && JSON.decode(JSON.encode(node)) == node)
     }
 
     @Test func `what was taken back is told with the change that cost it, however many came after`() {
         func incident(_ time: Int, _ what: String, _ details: [String: String]) -> Incident {
-            Incident(time: "\(time)", node: "1", what: what, details: details.merging(["summary": "told \(time)"]) { $1 })
+            Incident(
+                time: "\(time)",
+                node: "1",
+                what: what,
+                details: details.merging(["summary": "told \(time)"]) { $1 }
+            )
         }
         let all = [
             incident(1, Incident.switchoverEvent, ["epoch": "2"]), incident(2, Incident.failoverEvent, ["epoch": "4"]),
-            incident(3, Incident.switchoverEvent, ["epoch": "5"]), incident(4, Incident.logTruncatedEvent, ["epoch": "5", "last": "0-257-9"]),
+            incident(3, Incident.switchoverEvent, ["epoch": "5"]),
+            incident(4, Incident.logTruncatedEvent, ["epoch": "5", "last": "0-257-9"]),
         ]
-        let summaries = String(decoding: Incident.historyJSON(all).encodedBytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map {
+        let summaries = String(decoding: Incident.historyJSON(all).encodedBytes, as: UTF8.self).matches(
+            of: /"summary":"([^"]*)"/
+        ).map {
             String($0.1)
         }
         #expect(summaries == ["told 1", "told 2; told 4", "told 3", "told 4"])

@@ -4,9 +4,14 @@ import ImportMachine
 import Testing
 
 struct ImportMachineTests {
-    private static let source = ImportSource(address: NodeAddress(host: "old", port: 3306), user: "mover", password: "p")
+    private static let source = ImportSource(
+        address: NodeAddress(host: "old", port: 3306),
+        user: "mover",
+        password: "p"
+    )
     private static let phases: [ImportPhase] = [
-        .none, .copying, .following, .copied, .cuttingOver, .cutOver, .reverting, .reverted, .aborting, .aborted, .finished,
+        .none, .copying, .following, .copied, .cuttingOver, .cutOver, .reverting, .reverted, .aborting, .aborted,
+        .finished,
     ]
     private let lasting = ImportReport.Problem("denied", isTransient: false)
     private let passing = ImportReport.Problem("gone", isTransient: true)
@@ -68,9 +73,15 @@ struct ImportMachineTests {
         forward.recordChanged(ImportMachine.Record(phase: .cutOver))
         #expect(idle.requestArrived(.abort) == .refuse("abort is not possible, because no import runs"))
         #expect(following.requestArrived(.revert) == .refuse("revert is not possible, because the import is following"))
-        #expect(forward.requestArrived(.revert) == .refuse("revert is not possible, because the cutover was made without --reverse"))
+        #expect(
+            forward.requestArrived(.revert)
+                == .refuse("revert is not possible, because the cutover was made without --reverse")
+        )
         _ = following.stepFailed(.follow, passing)
-        #expect(following.requestArrived(.cutover(CutoverOptions(reverse: true))) == .refuse("the import does not follow the source now: gone"))
+        #expect(
+            following.requestArrived(.cutover(CutoverOptions(reverse: true)))
+                == .refuse("the import does not follow the source now: gone")
+        )
     }
 
     @Test func `a start checks a new source, renews a running one, and waits for an abort`() {
@@ -78,12 +89,17 @@ struct ImportMachineTests {
             var machine = makeMachine(phase)
             return machine.requestArrived(.start(source))
         }
-        for phase in [ImportPhase.none, .aborted, .finished] { #expect(admission(phase) == .checkAndStart(Self.source)) }
+        for phase in [ImportPhase.none, .aborted, .finished] {
+            #expect(admission(phase) == .checkAndStart(Self.source))
+        }
         #expect(admission(.following) == .renewCredentials(Self.source))
         let reason = "the last import is still being aborted (its tables are being dropped); try again"
         #expect(admission(.aborting) == .wait(milliseconds: 20_000, reason: reason))
         let other = ImportSource(address: NodeAddress(host: "very-old", port: 3306), user: "mover", password: "p")
-        #expect(admission(.copying, other) == .refuse("an import from mover@old:3306 is copying; end it with ddbnode import abort or finish"))
+        #expect(
+            admission(.copying, other)
+                == .refuse("an import from mover@old:3306 is copying; end it with ddbnode import abort or finish")
+        )
     }
 
     @Test func `only an abort replaces a running request, and it survives that request's failure`() {
@@ -136,8 +152,14 @@ struct ImportMachineTests {
 
     @Test func `a copy is given up at its third lasting failure, and a new start counts again`() {
         var machine = makeMachine(.copying)
-        func isRepeated(_ problem: ImportReport.Problem) -> Bool { if case .repeatCopy = machine.copyFailed(problem) { true } else { false } }
-        #expect([passing, lasting, passing, passing, lasting, lasting].map(isRepeated) == [true, true, true, true, true, false])
+        func isRepeated(_ problem: ImportReport.Problem) -> Bool {
+            if case .repeatCopy = machine.copyFailed(problem) { true } else { false }
+        }
+        #expect(
+            [passing, lasting, passing, passing, lasting, lasting].map(isRepeated) == [
+                true, true, true, true, true, false,
+            ]
+        )
         #expect(machine.sourceAccepted(Self.source) == nil)
         machine.stepSucceeded(machine.nextStep)
         #expect(isRepeated(lasting))
@@ -150,7 +172,10 @@ struct ImportMachineTests {
         #expect(machine.report.secondsLeft == 30)
         machine.recordChanged(record(.following))
         #expect(
-            machine.report.fields.map { [$0.name, $0.value] } == [["phase", "following"], ["source", "mover@old:3306"]]
-                && machine.report.notes.isEmpty)
+            machine.report.fields.map { [$0.name, $0.value] } == [
+                ["phase", "following"], ["source", "mover@old:3306"],
+            ]
+                && machine.report.notes.isEmpty
+        )
     }
 }

@@ -18,14 +18,21 @@ struct BinlogTranslatorTests {
         mutating func event(_ type: UInt8, _ body: [UInt8], time: UInt32 = 1) -> [UInt8] {
             let count = UInt32(19 + body.count + 4)
             offset += count
-            let event = [Self.bytes(time), [type], Self.bytes(1), Self.bytes(count), Self.bytes(offset), [0, 0], body].flatMap { $0 }
+            let event = [Self.bytes(time), [type], Self.bytes(1), Self.bytes(count), Self.bytes(offset), [0, 0], body]
+                .flatMap { $0 }
             return event + Self.bytes(event.withUnsafeBytes { Digests.crc32(0, $0) })
         }
 
-        mutating func send(_ type: UInt8, _ body: [UInt8]) throws -> [BinlogTranslator.Step] { try translator.translate(event(type, body)) }
-        mutating func format(created: UInt32) throws -> [BinlogTranslator.Step] { try translator.translate(event(15, [4, 0, 1], time: created)) }
+        mutating func send(_ type: UInt8, _ body: [UInt8]) throws -> [BinlogTranslator.Step] {
+            try translator.translate(event(type, body))
+        }
+        mutating func format(created: UInt32) throws -> [BinlogTranslator.Step] {
+            try translator.translate(event(15, [4, 0, 1], time: created))
+        }
         mutating func begin(flags: UInt8 = 0) throws { _ = try send(162, Array(repeating: 0, count: 12) + [flags]) }
-        mutating func query(_ sql: String) throws -> [BinlogTranslator.Step] { try send(2, Array(repeating: 0, count: 14) + sql.utf8) }
+        mutating func query(_ sql: String) throws -> [BinlogTranslator.Step] {
+            try send(2, Array(repeating: 0, count: 14) + sql.utf8)
+        }
 
         mutating func rows(in database: String) throws -> [BinlogTranslator.Step] {
             let id: [UInt8] = [7, 0, 0, 0, 0, 0, 0, 0]
@@ -84,12 +91,15 @@ struct BinlogTranslatorTests {
         // This is a zlib stream with one stored block.
         let text = Array("DROP TABLE t".utf8)
         let compressed: [UInt8] = [0x81, 12, 0x78, 0x01, 1, 12, 0, 0xF3, 0xFF] + text + [0x15, 0x77, 0x03, 0x52]
-        guard case .definition(let statement)? = try stream.send(165, Array(repeating: 0, count: 14) + compressed).first else {
+        guard case .definition(let statement)? = try stream.send(165, Array(repeating: 0, count: 14) + compressed).first
+        else {
             Issue.record("it is no definition")
             return
         }
         #expect(statement.query.sql == text)
-        #expect(throws: OperationFailure.self) { try stream.send(165, Array(repeating: 0, count: 14) + compressed.dropLast()) }
+        #expect(throws: OperationFailure.self) {
+            try stream.send(165, Array(repeating: 0, count: 14) + compressed.dropLast())
+        }
     }
 
     @Test func `no truncated event crashes the translator`() throws {
@@ -97,7 +107,9 @@ struct BinlogTranslatorTests {
             for count in 0..<40 {
                 var stream = try Stream()
                 let before = stream.translator.position
-                if (try? stream.send(type, Array(repeating: 0xFF, count: count))) == nil { #expect(stream.translator.position == before) }
+                if (try? stream.send(type, Array(repeating: 0xFF, count: count))) == nil {
+                    #expect(stream.translator.position == before)
+                }
             }
         }
     }

@@ -5,7 +5,13 @@ import Testing
 struct SchemaIndexTests {
     private var index = SchemaIndex()
 
-    private static func routine(_ database: String, _ name: String, _ body: String, _ traits: SchemaTraits = [], plain: String? = nil) -> [String?] {
+    private static func routine(
+        _ database: String,
+        _ name: String,
+        _ body: String,
+        _ traits: SchemaTraits = [],
+        plain: String? = nil
+    ) -> [String?] {
         [database, name, body, "\(traits.rawValue)", "PROCEDURE", body, "", plain ?? name]
     }
 
@@ -19,7 +25,8 @@ struct SchemaIndexTests {
 
     @Test mutating func `a trait is reached through every definition that leads to it, in its own database`() {
         read([
-            Self.routine("a", "Audit-Log", "SET @a = 1", .leavesState), Self.routine("a", "log_it", "CALL `audit-log`(); CALL orders()"),
+            Self.routine("a", "Audit-Log", "SET @a = 1", .leavesState),
+            Self.routine("a", "log_it", "CALL `audit-log`(); CALL orders()"),
             Self.routine("a", "orders", "CALL/*!50000log_it*/()"), Self.routine("b", "report", "CALL a.orders()"),
             Self.routine("b", "orders", "DO 0"), Self.routine("a", "other", "CALL audited()"),
         ])
@@ -44,7 +51,8 @@ struct SchemaIndexTests {
 
     @Test mutating func `accents and other character sets hide no routine`() {
         read([
-            Self.routine("a", "créer", "", .defines, plain: "CREER"), Self.routine("b", "eleve", "", .defines), Self.routine("库", "p", "", .defines),
+            Self.routine("a", "créer", "", .defines, plain: "CREER"), Self.routine("b", "eleve", "", .defines),
+            Self.routine("库", "p", "", .defines),
         ])
         for name in ["creer", "créer", "cr\u{FFFD}er"] { #expect(traits(name) == .defines, "\(name)") }
         #expect(traits("élève", in: "b") == .defines)
@@ -76,9 +84,13 @@ struct SchemaIndexTests {
     @Test mutating func `a sequence counts from its DDL on, until a reading shows that there is none`() throws {
         index.store([], of: SchemaScope(.tables), after: try #require(index.staleScopes[SchemaScope(.tables)]))
         for (sql, mayBeSequence) in [
-            ("CREATE SEQUENCE s", true), ("ALTER TABLE s SEQUENCE=1", true), ("CREATE TABLE s (sequence INT)", false), ("DROP SEQUENCE s", false),
+            ("CREATE SEQUENCE s", true), ("ALTER TABLE s SEQUENCE=1", true), ("CREATE TABLE s (sequence INT)", false),
+            ("DROP SEQUENCE s", false),
         ] {
-            for scope in SchemaScope.changed(by: LoggedStatement(Array(sql.utf8), database: "d", mode: .standard), isUTF8: true) {
+            for scope in SchemaScope.changed(
+                by: LoggedStatement(Array(sql.utf8), database: "d", mode: .standard),
+                isUTF8: true
+            ) {
                 index.invalidate(scope)
             }
             #expect(index.traits.contains(.sequence) == mayBeSequence, "\(sql)")
@@ -89,18 +101,24 @@ struct SchemaIndexTests {
     }
 
     @Test(arguments: [
-        ("CREATE TABLE t (i INT)", "tables d.t"), ("RENAME TABLE a TO e.b, c TO a", "tables d.a, tables e.b, tables d.c, tables d.a"),
+        ("CREATE TABLE t (i INT)", "tables d.t"),
+        ("RENAME TABLE a TO e.b, c TO a", "tables d.a, tables e.b, tables d.c, tables d.a"),
         ("ALTER TABLE e.t RENAME TO u", "tables e.t, tables d.u"), ("CREATE UNIQUE INDEX i ON e.t (i)", "tables e.t"),
         ("ALTER TABLE t RENAME = u", "tables d.t, tables d.u"), ("RENAME TABLE .t TO .u", "tables d.t, tables d.u"),
         ("CREATE ALGORITHM=UNDEFINED DEFINER=`table`@`h` SQL SECURITY DEFINER VIEW `v` AS SELECT 1", "tables d.v"),
         ("DROP VIEW IF EXISTS v, e.w", "tables d.v, tables e.w"), ("DROP PACKAGE BODY k", "routines d.k"),
         ("CREATE DEFINER=`u`@`h` AGGREGATE FUNCTION IF NOT EXISTS `e`.`f`(x INT) RETURNS INT RETURN 1", "routines e.f"),
-        ("CREATE DEFINER=`u`@`h` TRIGGER e.g BEFORE INSERT ON t FOR EACH ROW DO 0", "tables d.t, tables e.t"), ("DROP TRIGGER g", "trigger d.g"),
-        ("CREATE OR REPLACE DATABASE e", "tables e.*, routines e.*"), ("DROP TABLE `é`", "tables d.*"), ("DROP TABLE `é`.t", "tables *.*"),
-        ("CREATE NOVELTY n", "tables *.*, routines *.*"), ("CREATE DATABASE e", ""), ("TRUNCATE t", ""), ("DROP EVENT e", ""), ("CREATE USER u", ""),
+        ("CREATE DEFINER=`u`@`h` TRIGGER e.g BEFORE INSERT ON t FOR EACH ROW DO 0", "tables d.t, tables e.t"),
+        ("DROP TRIGGER g", "trigger d.g"), ("CREATE OR REPLACE DATABASE e", "tables e.*, routines e.*"),
+        ("DROP TABLE `é`", "tables d.*"), ("DROP TABLE `é`.t", "tables *.*"),
+        ("CREATE NOVELTY n", "tables *.*, routines *.*"), ("CREATE DATABASE e", ""), ("TRUNCATE t", ""),
+        ("DROP EVENT e", ""), ("CREATE USER u", ""),
     ])
     func `a logged statement changes what it names`(sql: String, expected: String) {
-        let scopes = SchemaScope.changed(by: LoggedStatement(Array(sql.utf8), database: "d", mode: .standard), isUTF8: false)
+        let scopes = SchemaScope.changed(
+            by: LoggedStatement(Array(sql.utf8), database: "d", mode: .standard),
+            isUTF8: false
+        )
         #expect(scopes.map { "\($0.kind) \($0.database ?? "*").\($0.name ?? "*")" }.joined(separator: ", ") == expected)
     }
 }

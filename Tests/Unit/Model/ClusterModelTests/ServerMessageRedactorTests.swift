@@ -13,9 +13,13 @@ import Testing
             --------------
             ERROR 1366 (22007) at line 3: Incorrect integer value: 'private'
             """
-        let told = ServerMessageRedactor.withoutValues(log.split(separator: "\n").map(String.init)).joined(separator: "\n")
+        let told = ServerMessageRedactor.withoutValues(log.split(separator: "\n").map(String.init)).joined(
+            separator: "\n"
+        )
         #expect(!told.contains("private"))
         #expect(ServerMessageRedactor.withoutValues(["('private'),", "ERROR 1114"], isWhole: false) == ["ERROR 1114"])
-        for kept in ["ALTER USER failed", "Duplicate entry", "No space left", "ERROR 1366"] { #expect(told.contains(kept)) }
+        for kept in ["ALTER USER failed", "Duplicate entry", "No space left", "ERROR 1366"] {
+            #expect(told.contains(kept))
+        }
     }
 }

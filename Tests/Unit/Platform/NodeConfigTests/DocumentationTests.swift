@@ -44,7 +44,9 @@ import Testing
     }
 
     @Test func `the example is valid, silent, and all defaults but for one option`() throws {
-        var settings = try SettingsSource(file: "\(Self.root)/node.json.example", flags: CommandLineFlags()).load().map(\.settings).get()
+        var settings = try SettingsSource(file: "\(Self.root)/node.json.example", flags: CommandLineFlags()).load().map(
+            \.settings
+        ).get()
         #expect(settings.warnings == [])
         #expect(settings.database.options == [DatabaseOption(name: "innodb_buffer_pool_size", value: "256M")])
         settings.database.options = []
@@ -54,7 +56,11 @@ import Testing
     private func paths(of value: JSONValue) -> [String] {
         guard case .object(let members) = value.content else { return [] }
         return members.flatMap { member in
-            if case .object(let inner) = member.value.content { inner.map { "\(member.name).\($0.name)" } } else { [member.name] }
+            if case .object(let inner) = member.value.content {
+                inner.map { "\(member.name).\($0.name)" }
+            } else {
+                [member.name]
+            }
         }
     }
 }

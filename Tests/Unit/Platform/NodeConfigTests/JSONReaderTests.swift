@@ -21,12 +21,16 @@ import Testing
         case .number(let text): text
         case .string(let text): "'\(text)'"
         case .array(let items): "[" + items.map { render($0.content) }.joined(separator: ",") + "]"
-        case .object(let members): "{" + members.map { "\($0.name)=\(render($0.value.content))" }.joined(separator: ",") + "}"
+        case .object(let members):
+            "{" + members.map { "\($0.name)=\(render($0.value.content))" }.joined(separator: ",") + "}"
         }
     }
 
     @Test func `every kind of value is read`() {
-        #expect(content(" {\"a\": [1, -0.5e+3, true, false, null, {}], \"ü\": \"x\"}\r\n") == "{a=[1,-0.5e+3,true,false,null,{}],ü='x'}")
+        #expect(
+            content(" {\"a\": [1, -0.5e+3, true, false, null, {}], \"ü\": \"x\"}\r\n")
+                == "{a=[1,-0.5e+3,true,false,null,{}],ü='x'}"
+        )
     }
 
     @Test func `escapes are resolved, pairs of units to one character`() {
@@ -38,12 +42,17 @@ import Testing
         #expect(!problems(text).isEmpty)
     }
 
-    @Test(arguments: [#""\ud800""#, #""\ude00""#, #""\ud800\u0041""#, #""\u12""#, #""\u+123""#, #""\x""#, "\"a\tb\"", "\"a", "\"a\nb\"", "\"\\"])
+    @Test(arguments: [
+        #""\ud800""#, #""\ude00""#, #""\ud800\u0041""#, #""\u12""#, #""\u+123""#, #""\x""#, "\"a\tb\"", "\"a",
+        "\"a\nb\"", "\"\\",
+    ])
     func `a bad string is refused`(text: String) {
         #expect(problems(text).count == 1)
     }
 
-    @Test(arguments: ["", "{", "[", "[1", "[1 2]", "{\"a\"}", "{\"a\":}", "{a:1}", "{} {}", "{,}", "[,1]", "/", "{\"a\":1"])
+    @Test(arguments: [
+        "", "{", "[", "[1", "[1 2]", "{\"a\"}", "{\"a\":}", "{a:1}", "{} {}", "{,}", "[,1]", "/", "{\"a\":1",
+    ])
     func `a broken text is refused`(text: String) {
         #expect(!problems(text).isEmpty)
     }
@@ -72,7 +81,8 @@ import Testing
                 "1:3: \(comment)", "2:11: \(comment)",
                 "3:6: the key \"a\" is already on line 2: keep one of the two", "3:14: \(comment)",
                 "4:10: a comma before \"]\": take it out", "4:12: a comma before \"}\": take it out",
-            ])
+            ]
+        )
     }
 
     @Test func `every line that is not UTF-8 is named`() {
@@ -85,7 +95,9 @@ import Testing
     }
 
     @Test func `nesting ends at the limit`() {
-        func nested(_ depth: Int) -> String { String(repeating: "[", count: depth) + String(repeating: "]", count: depth) }
+        func nested(_ depth: Int) -> String {
+            String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
+        }
         #expect(problems(nested(32)) == [])
         #expect(problems(nested(33)) == ["1:33: more than 32 objects and lists within each other"])
         #expect(problems(String(repeating: "[", count: 1 << 19)).count == 1)
@@ -93,7 +105,11 @@ import Testing
 
     @Test func `size ends at the limit`() {
         #expect(problems("1" + String(repeating: " ", count: JSONReader.fileBytesMax - 1)) == [])
-        #expect(problems("1" + String(repeating: " ", count: JSONReader.fileBytesMax)) == ["1:1: is longer than 1048576 bytes"])
+        #expect(
+            problems("1" + String(repeating: " ", count: JSONReader.fileBytesMax)) == [
+                "1:1: is longer than 1048576 bytes"
+            ]
+        )
     }
 
     @Test func `any beginning of a text is read without a trap`() {
@@ -102,7 +118,11 @@ import Testing
     }
 
     @Test func `what is shown of a value is short and can't command a terminal`() {
-        #expect(!JSONValue.Content.string("\u{1B}[2J\u{202E}").displayText.unicodeScalars.contains { $0 == "\u{1B}" || $0 == "\u{202E}" })
+        #expect(
+            !JSONValue.Content.string("\u{1B}[2J\u{202E}").displayText.unicodeScalars.contains {
+                $0 == "\u{1B}" || $0 == "\u{202E}"
+            }
+        )
         #expect(JSONValue.Content.string(String(repeating: "x", count: 1000)).displayText.count < 70)
     }
 }

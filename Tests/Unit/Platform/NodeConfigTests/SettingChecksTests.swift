@@ -7,13 +7,18 @@ import Testing
     private let secret = "\"cluster\": {\"secret\": \"0123456789abcdef\"}"
 
     @Test func `a slave needs a master, a master has none`() {
-        #expect(problems { $0.role = "slave" } == ["master: must be given for a slave: --master host:port, or \"master\" in the file"])
+        #expect(
+            problems { $0.role = "slave" } == [
+                "master: must be given for a slave: --master host:port, or \"master\" in the file"
+            ]
+        )
         let refused = "--master: a master follows nobody: take this out, or make the node a slave"
         #expect(
             problems {
                 $0.role = "master"
                 $0.masterAddress = "127.0.0.1:7001"
-            } == [refused])
+            } == [refused]
+        )
     }
 
     @Test func `a slave can't follow itself`() {
@@ -21,9 +26,18 @@ import Testing
     }
 
     @Test func `a witness needs a master, and nothing of a database`() throws {
-        #expect(problems { $0.role = "witness" } == ["master: must be given for a witness: --master host:port, or \"master\" in the file"])
+        #expect(
+            problems { $0.role = "witness" } == [
+                "master: must be given for a witness: --master host:port, or \"master\" in the file"
+            ]
+        )
         let own = "\"role\": \"witness\", \"master\": \"h:1\""
-        let refused = problems("{\(own), \"authentication\": \"accounts\", \"database\": {\"mode\": \"private\", \"options\": {\"sql_mode\": \"\"}}}")
+        let refused = problems(
+            """
+            {\(own), \"authentication\": \"accounts\", \"database\": {\"mode\": \"private\", \"options\": \
+            {\"sql_mode\": \"\"}}}
+            """
+        )
         #expect(refused.count == 3 && refused.allSatisfy { $0.contains("a witness has no database") }, "\(refused)")
         let settings = try load("{\(own), \"listen\": \"10.0.0.1:7001\", \(secret)}").get()
         #expect(settings.warnings == [], "there is no SQL to warn of")
@@ -37,7 +51,11 @@ import Testing
         let settings = try load("{\"role\": \"master\", \"listen\": \"10.0.0.1:7001\", \(secret)}").get()
         #expect(settings.warnings.count == 1)
         #expect(settings.warnings.first?.contains("authentication") == true)
-        #expect(try load("{\"role\": \"master\", \"listen\": \"10.0.0.1:7001\", \(secret), \"authentication\": \"accounts\"}").get().warnings == [])
+        #expect(
+            try load(
+                "{\"role\": \"master\", \"listen\": \"10.0.0.1:7001\", \(secret), \"authentication\": \"accounts\"}"
+            ).get().warnings == []
+        )
     }
 
     @Test(arguments: ["0.0.0.0:7001", "[::]:7001"])
@@ -85,7 +103,9 @@ import Testing
     }
 
     @Test func `an external database is named, in one way, with a user`() {
-        func found(_ members: String) -> [String] { masterProblems("\"database\": {\"mode\": \"external\", \(members)}") }
+        func found(_ members: String) -> [String] {
+            masterProblems("\"database\": {\"mode\": \"external\", \(members)}")
+        }
         #expect(found("\"user\": \"u\"").count == 1)
         #expect(found("\"socket\": \"/s\"").count == 1)
         #expect(found("\"socket\": \"/s\", \"host\": \"h\", \"user\": \"u\"").count == 1)
@@ -103,21 +123,34 @@ import Testing
     @Test func `a database password comes from its file`() throws {
         let file = try TemporaryFile("p\n")
         let text =
-            "{\"role\": \"master\", \"database\": {\"mode\": \"external\", \"socket\": \"/s\", \"user\": \"u\", \"passwordFile\": \"\(file.path)\"}}"
+            """
+            {\"role\": \"master\", \"database\": {\"mode\": \"external\", \"socket\": \"/s\", \"user\": \"u\", \
+            \"passwordFile\": \"\(file.path)\"}}
+            """
         #expect(try load(text).get().database.password?.bytes == [UInt8(ascii: "p")])
     }
 
     @Test func `options of mariadbd are taken as it writes them`() throws {
-        let options = "{\"innodb-buffer-pool-size\": \"1G\", \"table_open_cache\": 200, \"skip_show_database\": true, \"port_open_timeout\": 1}"
+        let options =
+            """
+            {\"innodb-buffer-pool-size\": \"1G\", \"table_open_cache\": 200, \"skip_show_database\": true, \
+            \"port_open_timeout\": 1}
+            """
         let settings = try load("{\"role\": \"master\", \"database\": {\"options\": \(options)}}").get()
         let written = settings.database.options.map { "\($0.name)=\($0.value)" }
-        #expect(written == ["innodb_buffer_pool_size=1G", "table_open_cache=200", "skip_show_database=ON", "port_open_timeout=1"])
+        #expect(
+            written == [
+                "innodb_buffer_pool_size=1G", "table_open_cache=200", "skip_show_database=ON", "port_open_timeout=1",
+            ]
+        )
     }
 
     @Test(arguments: [
-        "server_id", "server-id", "log_bin", "log-bin-index", "binlog_format", "gtid_domain_id", "read_only", "rpl_semi_sync_master_enabled",
-        "log_slave_updates", "sync_binlog", "socket", "port", "datadir", "skip_networking", "bind-address", "init_file",
-        "loose_server_id", "skip-log-bin", "loose-skip-networking", "server_i", "gtid", "skip_grant_tables", "--socket", "Server_ID", "",
+        "server_id", "server-id", "log_bin", "log-bin-index", "binlog_format", "gtid_domain_id", "read_only",
+        "rpl_semi_sync_master_enabled", "log_slave_updates", "sync_binlog", "socket", "port", "datadir",
+        "skip_networking", "bind-address", "init_file",
+        "loose_server_id", "skip-log-bin", "loose-skip-networking", "server_i", "gtid", "skip_grant_tables", "--socket",
+        "Server_ID", "",
     ])
     func `an option that the node owns, or that is none, is refused`(name: String) {
         let found = masterProblems("\"database\": {\"options\": {\"\(name)\": 1}}")
@@ -162,7 +195,12 @@ import Testing
     }
 
     @Test func `a journal holds two segments at least`() {
-        #expect(masterProblems("\"replication\": {\"journalSegmentBytes\": 16777216, \"journalBytesMax\": 33554431}").count == 1)
-        #expect(masterProblems("\"replication\": {\"journalSegmentBytes\": 16777216, \"journalBytesMax\": 33554432}") == [])
+        #expect(
+            masterProblems("\"replication\": {\"journalSegmentBytes\": 16777216, \"journalBytesMax\": 33554431}").count
+                == 1
+        )
+        #expect(
+            masterProblems("\"replication\": {\"journalSegmentBytes\": 16777216, \"journalBytesMax\": 33554432}") == []
+        )
     }
 }

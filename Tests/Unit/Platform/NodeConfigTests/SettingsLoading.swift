@@ -3,13 +3,16 @@ import ClusterModel
 @testable import NodeConfig
 
 /// Reads `text` as the file `node.json`, with the flags that `set` sets.
-func load(_ text: String? = nil, isOpenToOthers: Bool = false, _ set: (inout CommandLineFlags) -> Void = { _ in }) -> Result<
-    NodeSettings, ConfigProblems
-> {
+func load(_ text: String? = nil, isOpenToOthers: Bool = false, _ set: (inout CommandLineFlags) -> Void = { _ in })
+    -> Result<
+        NodeSettings, ConfigProblems
+    >
+{
     var flags = CommandLineFlags()
     set(&flags)
     let source = text == nil ? nil : "node.json"
-    return SettingsSource(file: source, flags: flags).load(text.map { Array($0.utf8) }, isOpenToOthers: isOpenToOthers).map(\.settings)
+    return SettingsSource(file: source, flags: flags).load(text.map { Array($0.utf8) }, isOpenToOthers: isOpenToOthers)
+        .map(\.settings)
 }
 
 /// What is wrong with `text`, a line each.

@@ -19,7 +19,11 @@ import Testing
     }
 
     @Test func `flags win over the file and the file over the defaults`() throws {
-        let text = "{\"role\": \"slave\", \"listen\": \"127.0.0.1:1\", \"log\": {\"level\": \"debug\", \"format\": \"json\"}, \"id\": 4}"
+        let text =
+            """
+            {\"role\": \"slave\", \"listen\": \"127.0.0.1:1\", \"log\": {\"level\": \"debug\", \"format\": \"json\"}, \
+            \"id\": 4}
+            """
         let settings = try load(text) {
             $0.role = "master"
             $0.logLevel = "error"
@@ -35,7 +39,9 @@ import Testing
 
     @Test func `null is as if the key were not there`() throws {
         #expect(
-            try load("{\"role\": \"master\", \"limits\": null, \"pool\": {\"idleMs\": null}, \"master\": null}").get() == NodeSettings(role: .master))
+            try load("{\"role\": \"master\", \"limits\": null, \"pool\": {\"idleMs\": null}, \"master\": null}").get()
+                == NodeSettings(role: .master)
+        )
     }
 
     @Test func `all problems come at once, with file, line and key`() {
@@ -62,13 +68,19 @@ import Testing
                     "node.json:5: limits.idelMs: unknown key; did you mean \"limits.idleMs\"?",
                     "node.json:6: limits.connectionsMax: must be 1 to 1000000, is 0",
                     "node.json:8: sesion: unknown key; did you mean \"session\"?",
-                    "node.json:9: log.level: must be \"trace\", \"debug\", \"info\", \"notice\", \"warning\", \"error\" or \"critical\", is \"loud\"",
+                    """
+                    node.json:9: log.level: must be \"trace\", \"debug\", \"info\", \"notice\", \"warning\", \"error\" \
+                    or \"critical\", is \"loud\"
+                    """,
                     "node.json:9:29: JSON has no comments: take this one out (a key that is null counts as not given)",
-                    "node.json:10: limits.idleMs: unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}",
+                    """
+                    node.json:10: limits.idleMs: unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}
+                    """,
                     "node.json:11: pool.connectionsMax: must be 1 to 10000, is 1.5",
                     "node.json:11:35: the key \"connectionsMax\" is already on line 11: keep one of the two",
                     "--role: must be \"master\", \"slave\", \"witness\" or \"gateway\", is \"boss\"",
-                ])
+                ]
+        )
     }
 
     @Test(arguments: ["[]", "3", "\"x\"", "null"])
@@ -84,7 +96,9 @@ import Testing
 
     @Test func `a flag mends what is wrong in the role of the file only in its place`() {
         #expect(
-            problems("{\"role\": 3}") { $0.role = "master" } == ["node.json:1: role: must be \"master\", \"slave\", \"witness\" or \"gateway\", is 3"]
+            problems("{\"role\": 3}") { $0.role = "master" } == [
+                "node.json:1: role: must be \"master\", \"slave\", \"witness\" or \"gateway\", is 3"
+            ]
         )
     }
 
@@ -93,31 +107,55 @@ import Testing
     }
 
     @Test func `a key in the wrong section is found again`() {
-        #expect(masterProblems("\"lineBytes\": 3") == ["node.json:1: lineBytes: unknown key; did you mean \"limits.lineBytes\"?"])
-        #expect(masterProblems("\"xyzzy\": 3") == ["node.json:1: xyzzy: unknown key; Docs/Configuration.md lists them all"])
+        #expect(
+            masterProblems("\"lineBytes\": 3") == [
+                "node.json:1: lineBytes: unknown key; did you mean \"limits.lineBytes\"?"
+            ]
+        )
+        #expect(
+            masterProblems("\"xyzzy\": 3") == ["node.json:1: xyzzy: unknown key; Docs/Configuration.md lists them all"]
+        )
     }
 
     @Test(arguments: [
-        ("limits", "x", nil), ("limits", "limits", nil), ("limits", "limit", nil), ("pool", "connectionMax", "pool.connectionsMax"),
-        ("cluster", "nme", "cluster.name"), ("session", "drainMs", "shutdown.drainMs"),
+        ("limits", "x", nil), ("limits", "limits", nil), ("limits", "limit", nil),
+        ("pool", "connectionMax", "pool.connectionsMax"), ("cluster", "nme", "cluster.name"),
+        ("session", "drainMs", "shutdown.drainMs"),
     ])
-    func `only a key that is spelt nearly so, in the same section, is thought to be meant`(section: String, name: String, meant: String?) {
+    func `only a key that is spelt nearly so, in the same section, is thought to be meant`(
+        section: String,
+        name: String,
+        meant: String?
+    ) {
         let explanation = meant.map { "did you mean \"\($0)\"?" } ?? "Docs/Configuration.md lists them all"
-        #expect(masterProblems("\"\(section)\": {\"\(name)\": 1}") == ["node.json:1: \(section).\(name): unknown key; \(explanation)"])
+        #expect(
+            masterProblems("\"\(section)\": {\"\(name)\": 1}") == [
+                "node.json:1: \(section).\(name): unknown key; \(explanation)"
+            ]
+        )
     }
 
     @Test func `a missing file is a problem, and no file is read unless it is named`() {
         var flags = CommandLineFlags()
         flags.nodeID = "0"
-        guard case .failure(let problems) = SettingsSource(file: "/nowhere/node.json", flags: flags).load().map(\.settings) else {
+        guard
+            case .failure(let problems) = SettingsSource(file: "/nowhere/node.json", flags: flags).load().map(
+                \.settings
+            )
+        else {
             Issue.record("loaded")
             return
         }
-        #expect(problems.description == "/nowhere/node.json: cannot be read: No such file or directory\n--id: must be 1 to 254, is 0")
+        #expect(
+            problems.description
+                == "/nowhere/node.json: cannot be read: No such file or directory\n--id: must be 1 to 254, is 0"
+        )
     }
 
     @Test func `a folder is no file`() {
-        guard case .failure(let problems) = SettingsSource(file: "/tmp", flags: CommandLineFlags()).load().map(\.settings) else {
+        guard
+            case .failure(let problems) = SettingsSource(file: "/tmp", flags: CommandLineFlags()).load().map(\.settings)
+        else {
             Issue.record("loaded")
             return
         }
@@ -126,9 +164,15 @@ import Testing
 
     @Test func `a file is read from the disk, up to its limit`() throws {
         let file = try TemporaryFile("{\"role\": \"master\"}")
-        #expect(try SettingsSource(file: file.path, flags: CommandLineFlags()).load().map(\.settings).get().role == .master)
+        #expect(
+            try SettingsSource(file: file.path, flags: CommandLineFlags()).load().map(\.settings).get().role == .master
+        )
         let large = try TemporaryFile(String(repeating: " ", count: 1 << 20) + "{}")
-        guard case .failure(let problems) = SettingsSource(file: large.path, flags: CommandLineFlags()).load().map(\.settings) else {
+        guard
+            case .failure(let problems) = SettingsSource(file: large.path, flags: CommandLineFlags()).load().map(
+                \.settings
+            )
+        else {
             Issue.record("loaded")
             return
         }
@@ -164,15 +208,15 @@ import Testing
     @Test func `what a reload can change is what can change without harm`() {
         let wholeSections = ["limits", "session", "outcomes", "verify", "shutdown", "pool", "events", "backup"]
         let single = [
-            "log.level", "replication.ackTimeoutMs", "replication.heartbeatMs", "replication.peerTimeoutMs", "replication.journalBytesMax",
-            "replication.sendBufferBytes",
-            "replication.compression", "replication.snapshotAfterTransactions", "replication.applyLagMs", "replication.readerGraceMs",
-            "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode", "failover.clientWaitMs", "failover.mayLoseWrites",
-            "failover.replay", "failover.whenUnavailable",
-            "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
-            "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
-            "cluster.formerSecretFile", "log.slowMs", "log.planMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes",
-            "database.memoryBytes",
+            "log.level", "replication.ackTimeoutMs", "replication.heartbeatMs", "replication.peerTimeoutMs",
+            "replication.journalBytesMax", "replication.sendBufferBytes",
+            "replication.compression", "replication.snapshotAfterTransactions", "replication.applyLagMs",
+            "replication.readerGraceMs", "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode",
+            "failover.clientWaitMs", "failover.mayLoseWrites", "failover.replay", "failover.whenUnavailable",
+            "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key",
+            "tls.authorities", "tls.revocations", "tls.operators", "tls.version", "tls.ciphers", "tls.groups",
+            "log.auditBytesMax", "cluster.secret", "cluster.secretFile", "cluster.formerSecretFile", "log.slowMs",
+            "log.planMs", "http.tags", "gateway.key", "gateway.keyFile", "http.plainProbes", "database.memoryBytes",
             "site", "failover.votes", "failover.preferredSite", "failover.preferredSiteWaitMs", "replication.acks",
         ]
         for key in SettingKey.all {

@@ -7,7 +7,9 @@ struct SharedSettingsTests {
         var settings = NodeSettings(role: .master)
         settings.backup.repository = "/" + String(repeating: "long/", count: 60) + "a\"\\b\té"
         (settings.backup.accessKeyID, settings.backup.addressing, settings.backup.keep) = ("12345", .virtualHost, "off")
-        (settings.authentication, settings.replication.heartbeatMs, settings.failover.mayLoseWrites) = (.accounts, 770, true)
+        (settings.authentication, settings.replication.heartbeatMs, settings.failover.mayLoseWrites) = (
+            .accounts, 770, true
+        )
         let sections = settings.sharedSettingsJSON.map { key, json in
             key.split(separator: ".").reversed().reduce(json) { "{\"\($1)\": \($0)}" }
         }

@@ -9,7 +9,9 @@ final class TemporaryFile: Sendable {
         let descriptor = mkstemp(&name)
         path = String(decoding: name.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
         let count = text.utf8.count
-        guard descriptor >= 0, write(descriptor, text, count) == count, fchmod(descriptor, mode) == 0 else { throw Failure.io }
+        guard descriptor >= 0, write(descriptor, text, count) == count, fchmod(descriptor, mode) == 0 else {
+            throw Failure.io
+        }
         close(descriptor)
     }
 

@@ -16,7 +16,11 @@ import Testing
     }
 
     @Test func `a former secret stays in use for its peer until it fails`() throws {
-        let encryption = Encryption(Encryption.Secrets(current, former: [former]), isRequired: true, fallbackDurationMs: 0)
+        let encryption = Encryption(
+            Encryption.Secrets(current, former: [former]),
+            isRequired: true,
+            fallbackDurationMs: 0
+        )
         try failHandshake(encryption, with: "a:1")
         #expect(encryption.secret(to: "a:1") == former)
         #expect(encryption.secret(to: "b:1") == current)

@@ -19,7 +19,11 @@ import Testing
             let asking = try TLSContext.forOutgoingToNodes(keys).makeTransport()
             try self.init(
                 asking,
-                try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), accepted).makeTransport())
+                try TLSContext.forIncoming(
+                    ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))),
+                    accepted
+                ).makeTransport()
+            )
         }
 
         init(_ asking: any Transport, _ answering: any Transport) throws {
@@ -38,12 +42,18 @@ import Testing
         }
 
         private func pass(
-            _ bytes: inout [UInt8], to side: any Transport, _ back: inout [UInt8], _ heard: inout [UInt8], _ change: (inout [UInt8]) -> Void
+            _ bytes: inout [UInt8],
+            to side: any Transport,
+            _ back: inout [UInt8],
+            _ heard: inout [UInt8],
+            _ change: (inout [UInt8]) -> Void
         ) throws {
             change(&bytes)
             // In pieces as the network likes them.
             for start in stride(from: 0, to: bytes.count, by: 1000) {
-                let opened = try bytes[start..<min(start + 1000, bytes.count)].withUnsafeBytes { try side.decrypt($0, into: room, answering: &back) }
+                let opened = try bytes[start..<min(start + 1000, bytes.count)].withUnsafeBytes {
+                    try side.decrypt($0, into: room, answering: &back)
+                }
                 heard += room[..<opened.count]
             }
             bytes = []
@@ -73,8 +83,13 @@ import Testing
 
     @Test func `a proxy that ends TLS and begins it again is a node to neither side`() throws {
         let towardsAsking = try Pair([Self.key], [])
-        #expect(throws: TransportError("the other side does not know this cluster's secret")) { try towardsAsking.talk() }
-        let node = try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), [Self.key])
+        #expect(throws: TransportError("the other side does not know this cluster's secret")) {
+            try towardsAsking.talk()
+        }
+        let node = try TLSContext.forIncoming(
+            ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))),
+            [Self.key]
+        )
         let towardsAnswering = try Pair(TLSContext.forOutgoingToServer().makeTransport(), node.makeTransport())
         try towardsAnswering.talk()
         #expect(towardsAnswering.answering.isHandshakeComplete && !towardsAnswering.answering.isPeerClusterNode)

@@ -11,18 +11,26 @@ struct ApplyPlannerTests {
         var events: [[UInt8]] = []
 
         var switches: [String] {
-            events.filter { $0[4] == EventType.query.rawValue }.map { String(decoding: $0.dropLast(4).suffix(13), as: UTF8.self) }
+            events.filter { $0[4] == EventType.query.rawValue }.map {
+                String(decoding: $0.dropLast(4).suffix(13), as: UTF8.self)
+            }
         }
     }
 
     /// Plans the golden binlog up to `limit`. Transactions 7 to 9 change an InnoDB table, and 10 a MyISAM table.
-    private func plan(upTo limit: UInt64, rowLimits: [TableMap.Name: Int] = [:], _ configure: (inout ApplyPlanner.Options) -> Void) throws -> Plan {
+    private func plan(
+        upTo limit: UInt64,
+        rowLimits: [TableMap.Name: Int] = [:],
+        _ configure: (inout ApplyPlanner.Options) -> Void
+    ) throws -> Plan {
         let (binlog, groups) = (try Golden.binlog("rows"), try Golden.groups("rows"))
         var (planner, result, index) = (ApplyPlanner(checksum: crc32), Plan(), 1)
         configure(&planner.options)
         while groups[index].gtid.sequence <= limit {
             planner.rowLimits = rowLimits
-            let step = try binlog[groups[index - 1].end...].withUnsafeBytes { try planner.plan($0, upTo: limit) { result.events.append(Array($0)) } }
+            let step = try binlog[groups[index - 1].end...].withUnsafeBytes {
+                try planner.plan($0, upTo: limit) { result.events.append(Array($0)) }
+            }
             if case .awaitsApproval(let change) = step {
                 result.unapproved = change
                 break
@@ -68,7 +76,9 @@ struct ApplyPlannerTests {
 
     @Test func `only DDL that names a table with a temporary index waits for it`() throws {
         func unapproved(_ table: String, after sequence: UInt64) throws -> BulkChange? {
-            try plan(upTo: 10) { ($0.approvedSequence, $0.indexedTables) = (sequence, [TableMap.Name(database: "shop", table: table)]) }.unapproved
+            try plan(upTo: 10) {
+                ($0.approvedSequence, $0.indexedTables) = (sequence, [TableMap.Name(database: "shop", table: table)])
+            }.unapproved
         }
         #expect(try unapproved("PLAIN", after: 0)?.rowCounts == [:])
         #expect(try unapproved("plain", after: 6) == nil)

@@ -3,7 +3,8 @@ import Testing
 
 @Suite struct WholeGroupsTests {
     private func whole(_ bytes: ArraySlice<UInt8>) throws -> CompleteGroups {
-        try bytes.withUnsafeBytes { piece in Result { () throws(BinlogError) in try CompleteGroups(piece, crc32) } }.get()
+        try bytes.withUnsafeBytes { piece in Result { () throws(BinlogError) in try CompleteGroups(piece, crc32) } }
+            .get()
     }
 
     @Test(arguments: Golden.binlogs)
@@ -13,12 +14,15 @@ import Testing
         #expect(found.map { Golden.Group(gtid: $0.gtid, end: $0.range.upperBound + 4) } == (try Golden.groups(name)))
     }
 
-    @Test func `of a piece that ends anywhere only what is whole is taken, and what follows goes on from there`() throws {
+    @Test func `of a piece that ends anywhere only what is whole is taken, and what follows goes on from there`() throws
+    {
         let bytes = try Golden.binlog("rows").dropFirst(4)
         let all = try whole(bytes).groups.map(\.gtid)
         for cut in stride(from: 0, to: bytes.count, by: 37) {
             let first = try whole(bytes.prefix(cut))
-            #expect(first.consumedBytes <= cut && first.groups.allSatisfy { $0.range.upperBound <= first.consumedBytes })
+            #expect(
+                first.consumedBytes <= cut && first.groups.allSatisfy { $0.range.upperBound <= first.consumedBytes }
+            )
             let second = try whole(bytes.dropFirst(first.consumedBytes))
             #expect(first.groups.map(\.gtid) + second.groups.map(\.gtid) == all, "cut at \(cut)")
         }

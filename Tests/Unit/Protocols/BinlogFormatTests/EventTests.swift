@@ -16,7 +16,8 @@ import Testing
 
     @Test(arguments: Golden.binlogs)
     func `every event of a real binlog has its checksum, and none has it with a bit flipped`(name: String) throws {
-        for (event, _) in events(of: try Golden.binlog(name)) where event[event.startIndex + 4] != EventType.formatDescription.rawValue {
+        for (event, _) in events(of: try Golden.binlog(name))
+        where event[event.startIndex + 4] != EventType.formatDescription.rawValue {
             var bytes = Array(event)
             #expect(bytes.withUnsafeBytes { verifyChecksum(event: $0, crc32) })
             bytes[bytes.count / 2] ^= 0x10
@@ -39,7 +40,9 @@ import Testing
         #expect(description.serverVersion.hasPrefix("10.11."))
         #expect(event[17] == 1 && description.bytesForNewReplica[17] == 0 && description.bytes == event)
         #expect(description.bytesForNewReplica.withUnsafeBytes { verifyChecksum(event: $0, crc32) })
-        #expect(try self.description(description.bytesForNewReplica).bytesForNewReplica == description.bytesForNewReplica)
+        #expect(
+            try self.description(description.bytesForNewReplica).bytesForNewReplica == description.bytesForNewReplica
+        )
     }
 
     @Test func `a format description is served as the database itself would`() throws {
@@ -61,7 +64,9 @@ import Testing
         #expect(throws: BinlogError.checksumsOff) { try description(changed(event, at: event.count - 5, to: 0)) }
         #expect(throws: BinlogError.unsupportedVersion(3)) { try description(changed(event, at: 19, to: 3)) }
         #expect(throws: BinlogError.noFormatDescription) { try description(makeEvent(.xid)) }
-        #expect(throws: BinlogError.malformed(.formatDescription)) { try description(makeEvent(.formatDescription, [4, 0])) }
+        #expect(throws: BinlogError.malformed(.formatDescription)) {
+            try description(makeEvent(.formatDescription, [4, 0]))
+        }
         #expect("\(BinlogError.checksumsOff)".contains("binlog_checksum=CRC32"))
     }
 
@@ -84,7 +89,10 @@ import Testing
     @Test func `a GTID event names its group and how it ends`() throws {
         let sequence = UInt64(1) << 40
         let event = makeEvent(
-            .gtid, server: 9, little(sequence) + little(UInt32(3)) + [GTIDEvent.standaloneFlag | GTIDEvent.ddlFlag] + little(UInt64(0)))
+            .gtid,
+            server: 9,
+            little(sequence) + little(UInt32(3)) + [GTIDEvent.standaloneFlag | GTIDEvent.ddlFlag] + little(UInt64(0))
+        )
         let read = try event.withUnsafeBytes { try GTIDEvent(event: $0, header: #require(EventHeader($0))) }
         #expect(read.gtid == GTID(domain: 3, server: 9, sequence: sequence))
         #expect(read.isStandalone && read.isDDL)
@@ -96,6 +104,8 @@ import Testing
         #expect(throws: BinlogError.malformed(.gtidList)) { try list.withUnsafeBytes { try GTIDList(event: $0) } }
         list[22] = 0x0f
         #expect(throws: BinlogError.malformed(.gtidList)) { try list.withUnsafeBytes { try GTIDList(event: $0) } }
-        #expect(throws: BinlogError.malformed(.gtidList)) { try list[..<20].withUnsafeBytes { try GTIDList(event: $0) } }
+        #expect(throws: BinlogError.malformed(.gtidList)) {
+            try list[..<20].withUnsafeBytes { try GTIDList(event: $0) }
+        }
     }
 }

@@ -17,23 +17,34 @@ import Testing
         var tracker = GroupTracker()
         var found: [Golden.Group] = []
         for (event, end) in events(of: try Golden.binlog(name)) {
-            if case .groupEnded(let gtid) = try tracker.receivedBytes(event) { found.append(Golden.Group(gtid: gtid, end: end)) }
+            if case .groupEnded(let gtid) = try tracker.receivedBytes(event) {
+                found.append(Golden.Group(gtid: gtid, end: end))
+            }
         }
         #expect(found == (try Golden.groups(name)))
         #expect(tracker.openGroup == nil)
     }
 
     @Test func `a transaction ends with its commit, not with a savepoint or a statement that speaks of one`() throws {
-        let texts = ["ROLLBACK TO `a`", "SAVEPOINT `COMMIT`", "commit_all()", "INSERT INTO plain VALUES ('COMMIT')", ""]
+        let texts = [
+            "ROLLBACK TO `a`", "SAVEPOINT `COMMIT`", "commit_all()", "INSERT INTO plain VALUES ('COMMIT')", "",
+        ]
         let group = [makeGTIDEvent(1, flags: 0)] + texts.map { makeQuery($0) }
         let continued = [EventStep](repeating: .groupContinued, count: texts.count)
-        for end in [makeQuery("COMMIT"), makeQuery("ROLLBACK", database: ""), makeEvent(.xid, little(UInt64(7))), makeEvent(.xaPrepare)] {
+        for end in [
+            makeQuery("COMMIT"), makeQuery("ROLLBACK", database: ""), makeEvent(.xid, little(UInt64(7))),
+            makeEvent(.xaPrepare),
+        ] {
             #expect(try steps(group + [end]) == [.groupBegan(one)] + continued + [.groupEnded(one)])
         }
     }
 
     @Test func `a database named like a commit does not end a transaction`() throws {
-        #expect(try steps([makeGTIDEvent(1, flags: 0), makeQuery("", database: "COMMIT")]) == [.groupBegan(one), .groupContinued])
+        #expect(
+            try steps([makeGTIDEvent(1, flags: 0), makeQuery("", database: "COMMIT")]) == [
+                .groupBegan(one), .groupContinued,
+            ]
+        )
     }
 
     @Test func `a compressed statement never ends a transaction`() throws {
@@ -42,18 +53,27 @@ import Testing
     }
 
     @Test func `a standalone group ends with its first event that is more than preparation`() throws {
-        let preparing: [EventType] = [.intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock]
+        let preparing: [EventType] = [
+            .intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock,
+        ]
         let group = [makeGTIDEvent(1, flags: GTIDEvent.standaloneFlag)] + preparing.map { makeEvent($0) }
         let continued = [EventStep](repeating: .groupContinued, count: preparing.count)
-        for end in [makeQuery("CREATE TABLE t (id INT)"), makeEvent(.executeLoadQuery), makeQuery("x", type: .queryCompressed)] {
+        for end in [
+            makeQuery("CREATE TABLE t (id INT)"), makeEvent(.executeLoadQuery), makeQuery("x", type: .queryCompressed),
+        ] {
             #expect(try steps(group + [end]) == [.groupBegan(one)] + continued + [.groupEnded(one)])
         }
     }
 
-    @Test(arguments: [EventType.writeRowsV1, .updateRowsV1, .deleteRowsV2, .writeRowsCompressedV1, .deleteRowsCompressedV2])
+    @Test(arguments: [
+        EventType.writeRowsV1, .updateRowsV1, .deleteRowsV2, .writeRowsCompressedV1, .deleteRowsCompressedV2,
+    ])
     func `a standalone group of rows ends with the statement's last rows`(type: EventType) throws {
         let table: [UInt8] = [1, 0, 0, 0, 0, 0]
-        let group = [makeGTIDEvent(1, flags: GTIDEvent.standaloneFlag), makeEvent(type, table + [0, 0]), makeEvent(type, table + [1, 0])]
+        let group = [
+            makeGTIDEvent(1, flags: GTIDEvent.standaloneFlag), makeEvent(type, table + [0, 0]),
+            makeEvent(type, table + [1, 0]),
+        ]
         #expect(try steps(group) == [.groupBegan(one), .groupContinued, .groupEnded(one)])
     }
 
@@ -63,10 +83,14 @@ import Testing
         let list = ArtificialEvent.gtidList([one], serverID: 1, checksum: crc32)
         #expect(
             try steps([makeGTIDEvent(1, flags: 0), rotate, heartbeat, list, makeEvent(.xid)])
-                == [.groupBegan(one), .ignored(.rotate), .ignored(.heartbeat), .ignored(.gtidList), .groupEnded(one)])
+                == [.groupBegan(one), .ignored(.rotate), .ignored(.heartbeat), .ignored(.gtidList), .groupEnded(one)]
+        )
     }
 
-    @Test(arguments: [makeGTIDEvent(2, flags: 0), makeEvent(.rotate), makeEvent(.formatDescription), makeEvent(.stop), makeEvent(.gtidList)])
+    @Test(arguments: [
+        makeGTIDEvent(2, flags: 0), makeEvent(.rotate), makeEvent(.formatDescription), makeEvent(.stop),
+        makeEvent(.gtidList),
+    ])
     func `a transaction that breaks off is an error, and forgotten`(next: [UInt8]) throws {
         var tracker = GroupTracker()
         _ = try tracker.receivedBytes(makeGTIDEvent(1, flags: 0))
@@ -77,7 +101,9 @@ import Testing
 
     @Test func `events outside of a transaction are refused unless they may be left out`() throws {
         #expect(throws: BinlogError.outsideGroup(.query)) { try steps([makeQuery("INSERT")]) }
-        #expect(throws: BinlogError.outsideGroup(.xid)) { try steps([makeGTIDEvent(1, flags: 0), makeEvent(.xid), makeEvent(.xid)]) }
+        #expect(throws: BinlogError.outsideGroup(.xid)) {
+            try steps([makeGTIDEvent(1, flags: 0), makeEvent(.xid), makeEvent(.xid)])
+        }
         let unknown = EventType(rawValue: 250)
         #expect(try steps([makeEvent(unknown, flags: EventHeader.ignorableFlag)]) == [.ignored(unknown)])
     }
@@ -97,7 +123,9 @@ import Testing
 
     @Test func `an event cut anywhere, or with bytes to spare, is refused`() throws {
         for event in [makeGTIDEvent(1, flags: 0), makeQuery("COMMIT")] {
-            for count in 0..<event.count { #expect(throws: BinlogError.truncated) { try steps([Array(event[..<count])]) } }
+            for count in 0..<event.count {
+                #expect(throws: BinlogError.truncated) { try steps([Array(event[..<count])]) }
+            }
             #expect(throws: BinlogError.truncated) { try steps([event + [0]]) }
         }
     }
@@ -119,6 +147,8 @@ extension GroupTracker {
     mutating func receivedBytes(_ event: some Collection<UInt8>) throws(BinlogError) -> EventStep {
         var tracker = self
         defer { self = tracker }
-        return try Array(event).withUnsafeBytes { bytes in Result { () throws(BinlogError) in try tracker.received(bytes) } }.get()
+        return try Array(event).withUnsafeBytes { bytes in
+            Result { () throws(BinlogError) in try tracker.received(bytes) }
+        }.get()
     }
 }

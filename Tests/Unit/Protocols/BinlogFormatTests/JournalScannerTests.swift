@@ -12,7 +12,8 @@ import Testing
         }
     }
 
-    private func scan(_ file: [UInt8], chunks: (Int) -> Int = { $0 }) -> (summary: JournalSummary, fault: JournalFault?) {
+    private func scan(_ file: [UInt8], chunks: (Int) -> Int = { $0 }) -> (summary: JournalSummary, fault: JournalFault?)
+    {
         var scanner = JournalScanner(checksum: crc32)
         var offset = 0
         do {
@@ -33,7 +34,9 @@ import Testing
         let groups = try Golden.groups(name)
         let (summary, fault) = scan(file)
         #expect(fault == nil)
-        #expect(summary.firstGTID == groups.first?.gtid && summary.lastGTID == groups.last?.gtid && summary.openGroup == nil)
+        #expect(
+            summary.firstGTID == groups.first?.gtid && summary.lastGTID == groups.last?.gtid && summary.openGroup == nil
+        )
         #expect(summary.lastGTIDPerServerRun.last == summary.lastGTID)
         #expect(summary.validBytes == UInt64(file.count) && summary.scannedBytes == summary.validBytes)
         #expect(summary.formatDescription?.serverVersion.hasPrefix("10.11.") == true)
@@ -55,8 +58,11 @@ import Testing
         let file = try Golden.binlog(name)
         let groups = try Golden.groups(name)
         let events = events(of: file)
-        let begins = events.filter { $0.event[$0.event.startIndex + 4] == EventType.gtid.rawValue }.map(\.event.startIndex)
-        let boundaries = [0, 4] + events.map(\.end).filter { end in !zip(begins, groups).contains { $0 < end && end < $1.end } }
+        let begins = events.filter { $0.event[$0.event.startIndex + 4] == EventType.gtid.rawValue }.map(
+            \.event.startIndex
+        )
+        let boundaries =
+            [0, 4] + events.map(\.end).filter { end in !zip(begins, groups).contains { $0 < end && end < $1.end } }
         var scanner = JournalScanner(checksum: crc32)
         for count in 0..<file.count {
             let summary = scanner.summary
@@ -77,7 +83,11 @@ import Testing
             let start = UInt64(try #require(starts.last { $0 <= bit / 8 }))
             #expect(summary.validBytes <= start, "bit \(bit)")
             // A length beyond the end of the file looks like a tail that is torn there.
-            if let fault { #expect(fault.offset == start, "bit \(bit)") } else { #expect((9..<13).contains(bit / 8 - Int(start)), "bit \(bit)") }
+            if let fault {
+                #expect(fault.offset == start, "bit \(bit)")
+            } else {
+                #expect((9..<13).contains(bit / 8 - Int(start)), "bit \(bit)")
+            }
         }
     }
 
@@ -94,7 +104,10 @@ import Testing
 
     @Test func `an event larger than what is held is summed to its last byte`() throws {
         let head = try Array(Golden.binlog("in-use")[..<256])
-        let rows = makeEvent(.writeRowsV1, [1, 0, 0, 0, 0, 0, 1, 0] + (0..<300_000).map { UInt8(truncatingIfNeeded: $0) })
+        let rows = makeEvent(
+            .writeRowsV1,
+            [1, 0, 0, 0, 0, 0, 1, 0] + (0..<300_000).map { UInt8(truncatingIfNeeded: $0) }
+        )
         let query = makeQuery(String(repeating: "x", count: 100_000) + "COMMIT")
         var file = head + makeGTIDEvent(1, flags: 0) + rows + query + makeEvent(.xid)
         #expect(scan(file, chunks: { _ in 7_777 }).summary.validBytes == UInt64(file.count))
@@ -106,18 +119,34 @@ import Testing
 
     @Test func `it tells the last whole transaction of each writer in turn`() throws {
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
+            try #require(
+                EpochMarker.encodeTransaction(
+                    GTID(domain: 0, server: server, sequence: sequence),
+                    timestamp: 0,
+                    checksum: crc32
+                )
+            )
         }
         let head = try Array(Golden.binlog("in-use")[..<256])
         let groups = try [(1, 1), (1, 2), (258, 3), (1, 4), (1, 5), (515, 6)].map { try group($0, $1) }
         let file = head + groups.flatMap { $0 }
         #expect(scan(file).summary.lastGTIDPerServerRun.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5", "0-515-6"])
-        #expect(scan(file.dropLast(), chunks: { _ in 11 }).summary.lastGTIDPerServerRun.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5"])
+        #expect(
+            scan(file.dropLast(), chunks: { _ in 11 }).summary.lastGTIDPerServerRun.map { "\($0)" } == [
+                "0-1-2", "0-258-3", "0-1-5",
+            ]
+        )
     }
 
     @Test func `a transaction that is not the next one is damage, be it within the file or behind its head`() throws {
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
+            try #require(
+                EpochMarker.encodeTransaction(
+                    GTID(domain: 0, server: server, sequence: sequence),
+                    timestamp: 0,
+                    checksum: crc32
+                )
+            )
         }
         let head = try Array(Golden.binlog("in-use")[..<256])
         let list = ArtificialEvent.gtidList([GTID(domain: 0, server: 1, sequence: 6)], serverID: 1, checksum: crc32)
@@ -127,27 +156,40 @@ import Testing
         let gap = BinlogError.gap(GTID(domain: 0, server: 258, sequence: 9), after: Position(GTID("0-1-7")))
         #expect(within.fault == JournalFault(error: gap, offset: UInt64(head.count + list.count + one.count)))
         #expect(within.summary.lastGTID == GTID("0-1-7") && within.summary.validBytes == within.fault?.offset)
-        #expect(scan(head + list + next).fault?.error == .gap(GTID(domain: 0, server: 258, sequence: 8), after: Position(GTID("0-1-6"))))
+        #expect(
+            scan(head + list + next).fault?.error
+                == .gap(GTID(domain: 0, server: 258, sequence: 8), after: Position(GTID("0-1-6")))
+        )
         #expect(scan(head + far).fault == nil, "where nothing tells what came before")
     }
 
     @Test(arguments: Golden.binlogs) func `a checkpoint names a file`(name: String) throws {
-        let checkpoints = try events(of: Golden.binlog(name)).filter { $0.event[$0.event.startIndex + 4] == EventType.binlogCheckpoint.rawValue }
+        let checkpoints = try events(of: Golden.binlog(name)).filter {
+            $0.event[$0.event.startIndex + 4] == EventType.binlogCheckpoint.rawValue
+        }
         #expect(!checkpoints.isEmpty)
         for (event, _) in checkpoints {
             let file = try event.withUnsafeBytes { try BinlogCheckpoint(event: $0).file }
-            #expect(file.split(separator: ".").count == 2 && file.split(separator: ".").last.map { $0.allSatisfy(\.isNumber) } == true)
+            #expect(
+                file.split(separator: ".").count == 2
+                    && file.split(separator: ".").last.map { $0.allSatisfy(\.isNumber) } == true
+            )
         }
     }
 
     @Test func `a checkpoint whose name does not fit is refused, a directory before it left out`() throws {
         let name = Array("/var/lib/binlog.000007".utf8)
         #expect(
-            try makeEvent(.binlogCheckpoint, little(UInt32(name.count)) + name).withUnsafeBytes { try BinlogCheckpoint(event: $0).file }
-                == "binlog.000007")
+            try makeEvent(.binlogCheckpoint, little(UInt32(name.count)) + name).withUnsafeBytes {
+                try BinlogCheckpoint(event: $0).file
+            }
+                == "binlog.000007"
+        )
         for count in [0, UInt32(name.count + 1), .max] {
             let event = makeEvent(.binlogCheckpoint, little(count) + name)
-            #expect(throws: BinlogError.malformed(.binlogCheckpoint)) { try event.withUnsafeBytes { try BinlogCheckpoint(event: $0) } }
+            #expect(throws: BinlogError.malformed(.binlogCheckpoint)) {
+                try event.withUnsafeBytes { try BinlogCheckpoint(event: $0) }
+            }
         }
     }
 
@@ -161,7 +203,10 @@ import Testing
         var huge = makeEvent(.query)
         huge.replaceSubrange(9..<13, with: little(UInt32(1 << 30) + 1))
         #expect(scan(head + huge).fault == JournalFault(error: .tooLarge(bytes: 1 << 30 + 1), offset: 256))
-        #expect(scan(head + [UInt8](repeating: 0, count: 4096)).fault == JournalFault(error: .malformed(EventType(rawValue: 0)), offset: 256))
+        #expect(
+            scan(head + [UInt8](repeating: 0, count: 4096)).fault
+                == JournalFault(error: .malformed(EventType(rawValue: 0)), offset: 256)
+        )
         #expect("\(JournalFault(error: .badChecksum, offset: 7))".hasPrefix("at byte 7: "))
     }
 

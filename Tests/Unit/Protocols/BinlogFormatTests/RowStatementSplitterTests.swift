@@ -2,9 +2,13 @@ import BinlogFormat
 import Testing
 
 struct RowStatementSplitterTests {
-    private func rows(_ type: EventType, isLast: Bool = false) -> [UInt8] { makeEvent(type, [1, 0, 0, 0, 0, 0, isLast ? 1 : 0, 0, 7, 7, 7]) }
+    private func rows(_ type: EventType, isLast: Bool = false) -> [UInt8] {
+        makeEvent(type, [1, 0, 0, 0, 0, 0, isLast ? 1 : 0, 0, 7, 7, 7])
+    }
 
-    private func split(_ types: [EventType], tables: [UInt8] = [2, 1], flags: UInt8 = GTIDEvent.transactionalFlag) -> String {
+    private func split(_ types: [EventType], tables: [UInt8] = [2, 1], flags: UInt8 = GTIDEvent.transactionalFlag)
+        -> String
+    {
         let events =
             [makeGTIDEvent(1, flags: flags)] + tables.map { makeEvent(.tableMap, [$0, 0, 0, 0, 0, 0]) }
             + types.indices.map { rows(types[$0], isLast: $0 == types.count - 1) }
@@ -14,7 +18,9 @@ struct RowStatementSplitterTests {
                 splitter.forward(bytes, nextType: { EventType(rawValue: events[index + 1][4]) }, crc32) { sent in
                     #expect(verifyChecksum(event: sent, crc32))
                     let type = EventType(rawValue: sent[4])
-                    text += [.tableMap: "\(sent[19])", .writeRowsV1: "W", .updateRowsV1: "U", .deleteRowsV1: "D"][type] ?? ""
+                    text +=
+                        [.tableMap: "\(sent[19])", .writeRowsV1: "W", .updateRowsV1: "U", .deleteRowsV1: "D"][type]
+                        ?? ""
                     if type.carriesRows, sent[25] & 1 != 0 { text += "." }
                 }
             }
@@ -37,7 +43,9 @@ struct RowStatementSplitterTests {
     @Test func `an event is patched alike wherever it is cut into pieces`() {
         let event = rows(.writeRowsV1)
         for cut in 1..<event.count {
-            var (patch, head, tail) = (RowStatementSplitter.EndPatch(eventBytes: event.count), Array(event[..<cut]), Array(event[cut...]))
+            var (patch, head, tail) = (
+                RowStatementSplitter.EndPatch(eventBytes: event.count), Array(event[..<cut]), Array(event[cut...])
+            )
             patch.apply(to: &head, crc32)
             patch.apply(to: &tail, crc32)
             #expect(head + tail == rows(.writeRowsV1, isLast: true))

@@ -2,13 +2,18 @@ import BinlogFormat
 import Testing
 
 struct XAHistoryTests {
-    /// Each letter is a group of the transaction 'x': P prepares it with rows, E prepares it without rows, and C completes it.
+    /// Each letter is a group of the transaction 'x': P prepares it with rows, E prepares it without rows, and C
+    /// completes it.
     private func history(_ groups: String, hasCommitID: Bool = false) throws -> XAHistory {
         var history = XAHistory()
         for (index, letter) in groups.enumerated() {
             let flags: UInt8 = (letter == "C" ? 0x81 : 0x44) | (hasCommitID ? 2 : 0)
-            let fields: [UInt8] = [UInt8(index + 1)] + Array(repeating: 0, count: 11) + [flags] + Array(repeating: 9, count: hasCommitID ? 8 : 0)
-            let events = [makeEvent(.gtid, fields + [1, 0, 0, 0, 1, 0, UInt8(ascii: "x")])] + (letter == "P" ? [makeEvent(.writeRowsV1, [0])] : [])
+            let fields: [UInt8] =
+                [UInt8(index + 1)] + Array(repeating: 0, count: 11) + [flags]
+                + Array(repeating: 9, count: hasCommitID ? 8 : 0)
+            let events =
+                [makeEvent(.gtid, fields + [1, 0, 0, 0, 1, 0, UInt8(ascii: "x")])]
+                + (letter == "P" ? [makeEvent(.writeRowsV1, [0])] : [])
             for event in events { try event.withUnsafeBytes { try history.add($0, header: #require(EventHeader($0))) } }
         }
         return history
@@ -17,12 +22,20 @@ struct XAHistoryTests {
     private let x = XID(sql: "'x'")
 
     @Test(arguments: [
-        ("", false, true), ("", true, false), ("P", true, true), ("P", false, false), ("PC", false, true), ("PC", true, false),
-        ("E", false, true), ("E", true, true), ("PCP", true, false), ("PCE", true, false), ("PCPC", false, true),
+        ("", false, true), ("", true, false), ("P", true, true), ("P", false, false), ("PC", false, true),
+        ("PC", true, false), ("E", false, true), ("E", true, true), ("PCP", true, false), ("PCE", true, false),
+        ("PCPC", false, true),
     ])
-    func `a master agrees with its binlog only if each prepared transaction is explained`(groups: String, isPrepared: Bool, agrees: Bool) throws {
+    func `a master agrees with its binlog only if each prepared transaction is explained`(
+        groups: String,
+        isPrepared: Bool,
+        agrees: Bool
+    ) throws {
         for hasCommitID in [false, true] {
-            #expect(try history(groups, hasCommitID: hasCommitID).disagreements(with: isPrepared ? [x] : []) == (agrees ? [] : [x]))
+            #expect(
+                try history(groups, hasCommitID: hasCommitID).disagreements(with: isPrepared ? [x] : [])
+                    == (agrees ? [] : [x])
+            )
         }
     }
 

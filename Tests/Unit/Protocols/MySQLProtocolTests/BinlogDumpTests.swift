@@ -5,7 +5,8 @@ import Testing
 @Suite struct BinlogDumpTests {
     private func makeDump(semiSync: Bool) -> BinlogDump { BinlogDump(serverID: 77, semiSync: semiSync) }
 
-    /// The lines of a capture that the server sent, after the dump request, which is compared on the way. The captured reader registered first.
+    /// The lines of a capture that the server sent, after the dump request, which is compared on the way. The captured
+    /// reader registered first.
     private func stream(_ dump: inout BinlogDump, _ name: String) throws -> ArraySlice<Capture.Line> {
         let lines = try Capture(name).lines
         let request = dump.started()
@@ -77,9 +78,16 @@ import Testing
     @Test func `the statements say where to start`() {
         let gtids = [GTID(domain: 0, server: 1, sequence: 7), GTID(domain: 3, server: 9, sequence: 1)]
         let statements = BinlogDump.setupStatements(after: gtids, semiSync: true, heartbeatNanoseconds: 500)
-        #expect(statements.contains("SET @slave_connect_state='0-1-7,3-9-1'") && statements.contains("SET @master_heartbeat_period=500"))
+        #expect(
+            statements.contains("SET @slave_connect_state='0-1-7,3-9-1'")
+                && statements.contains("SET @master_heartbeat_period=500")
+        )
         #expect(statements.last == "SET @rpl_semi_sync_slave=1")
-        #expect(!BinlogDump.setupStatements(after: [], semiSync: false, heartbeatNanoseconds: 0).contains("SET @rpl_semi_sync_slave=1"))
+        #expect(
+            !BinlogDump.setupStatements(after: [], semiSync: false, heartbeatNanoseconds: 0).contains(
+                "SET @rpl_semi_sync_slave=1"
+            )
+        )
     }
 
     private struct Unexpected: Error {}

@@ -19,10 +19,16 @@ struct Capture {
     let lines: [Line]
 
     init(_ name: String) throws {
-        let url = try #require(Bundle.module.url(forResource: "Golden", withExtension: nil)).appendingPathComponent("\(name).capture")
+        let url = try #require(Bundle.module.url(forResource: "Golden", withExtension: nil)).appendingPathComponent(
+            "\(name).capture"
+        )
         lines = try String(contentsOf: url, encoding: .utf8).split(separator: "\n").map { line in
             let parts = line.split(separator: " ")
-            return Line(fromClient: parts[0] == "C", sequence: try #require(UInt8(parts[1])), payload: try hex(parts[2]))
+            return Line(
+                fromClient: parts[0] == "C",
+                sequence: try #require(UInt8(parts[1])),
+                payload: try hex(parts[2])
+            )
         }
     }
 
@@ -52,7 +58,9 @@ func packets(_ bytes: [UInt8]) throws -> [Capture.Line] {
     var reader = PacketReader(payloadBytesMax: 1 << 26)
     bytes.withUnsafeBytes { reader.append($0) }
     var found: [Capture.Line] = []
-    while let line = try reader.next({ Capture.Line(fromClient: false, sequence: $1, payload: [UInt8]($0)) }) { found.append(line) }
+    while let line = try reader.next({ Capture.Line(fromClient: false, sequence: $1, payload: [UInt8]($0)) }) {
+        found.append(line)
+    }
     return found
 }
 

@@ -4,10 +4,13 @@ import Testing
 
 @Suite struct ClientCommandTests {
     private static let all: Capabilities = [
-        .protocol41, .secureConnection, .pluginAuth, .lengthEncodedAuth, .connectAttributes, .connectWithDatabase, .longFlag,
+        .protocol41, .secureConnection, .pluginAuth, .lengthEncodedAuth, .connectAttributes, .connectWithDatabase,
+        .longFlag,
     ]
 
-    private func read(_ bytes: [UInt8]) -> ClientCommand { bytes.withUnsafeBytes { ClientCommand(payload: $0, capabilities: Self.all) } }
+    private func read(_ bytes: [UInt8]) -> ClientCommand {
+        bytes.withUnsafeBytes { ClientCommand(payload: $0, capabilities: Self.all) }
+    }
 
     @Test func `commands are read as they are written`() {
         #expect(read([0x03] + "SELECT 1".utf8) == .query(Array("SELECT 1".utf8)))
@@ -19,7 +22,9 @@ import Testing
         #expect(read([]) == .unknown(0))
         #expect(read([0x17, 7]) == .unknown(0x17))
         var change = ClientCommand.ChangeUser()
-        (change.user, change.authResponse, change.database, change.collation) = (Array("u".utf8), [1, 2], Array("d".utf8), 45)
+        (change.user, change.authResponse, change.database, change.collation) = (
+            Array("u".utf8), [1, 2], Array("d".utf8), 45
+        )
         change.plugin = Array("p".utf8)
         #expect(read(Array("\u{11}u\0\u{2}\u{1}\u{2}d\0\u{2d}\0p\0".utf8)) == .changeUser(change))
     }

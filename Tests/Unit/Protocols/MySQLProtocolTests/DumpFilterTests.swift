@@ -16,7 +16,8 @@ import Testing
 
     private func rows(_ id: UInt8) -> [UInt8] { event(23, [id, 0, 0, 0, 0, 0, 1, 0]) }
 
-    @Test func `rows of the nodes' own tables are dropped, others' are sent, also under a number that was the nodes'`() {
+    @Test func `rows of the nodes' own tables are dropped, others' are sent, also under a number that was the nodes'`()
+    {
         var filter = DumpFilter()
         func judge(_ bytes: [UInt8]) -> DumpFilter.Verdict { bytes.withUnsafeBytes { filter.verdict($0) } }
         #expect(judge(tableMap(1, "ddbnode")) == .drop && judge(rows(1)) == .drop)
@@ -41,13 +42,20 @@ import Testing
         #expect(ask("SET @master_binlog_checksum= @@global.binlog_checksum") == .ok)
         #expect(ask("SELECT @master_binlog_checksum") == .value(column: "@master_binlog_checksum", "CRC32"))
         #expect(ask("SET @slave_connect_state='0-1-5'") == .ok && ask("SET @rpl_semi_sync_slave= 1") == .ok)
-        #expect(ask("SELECT @@global.rpl_semi_sync_master_enabled") == .value(column: "@@global.rpl_semi_sync_master_enabled", "0"))
-        for other in ["SET @a=1", "SELECT @a", "SET @slave_connect_state='x', @a=1", "SELECT @@global.server_id", "SELECT 1"] {
+        #expect(
+            ask("SELECT @@global.rpl_semi_sync_master_enabled")
+                == .value(column: "@@global.rpl_semi_sync_master_enabled", "0")
+        )
+        for other in [
+            "SET @a=1", "SELECT @a", "SET @slave_connect_state='x', @a=1", "SELECT @@global.server_id", "SELECT 1",
+        ] {
             #expect(ask(other) == nil)
         }
         #expect(
             variables.replayStatements == [
-                "SET @master_binlog_checksum=CONVERT(x'4352433332' USING utf8mb4)", "SET @slave_connect_state=CONVERT(x'302d312d35' USING utf8mb4)",
-            ])
+                "SET @master_binlog_checksum=CONVERT(x'4352433332' USING utf8mb4)",
+                "SET @slave_connect_state=CONVERT(x'302d312d35' USING utf8mb4)",
+            ]
+        )
     }
 }

@@ -3,10 +3,12 @@ import Testing
 
 @testable import MySQLProtocol
 
-/// What clients send is read without trust: whatever the bytes are, there is an answer, no trap, and nothing that stays.
+/// What clients send is read without trust: whatever the bytes are, there is an answer, no trap, and nothing that
+/// stays.
 @Suite struct HostilePacketsTests {
     /// `$DDBNODE_FUZZ_INPUTS` sets another number.
-    private static let inputs = ProcessInfo.processInfo.environment["DDBNODE_FUZZ_INPUTS"].flatMap { Int($0) } ?? 200_000
+    private static let inputs =
+        ProcessInfo.processInfo.environment["DDBNODE_FUZZ_INPUTS"].flatMap { Int($0) } ?? 200_000
     private static let growthMaxKiB = 32 << 10
 
     @Test func `whatever comes, nothing traps, and nothing grows`() throws {
@@ -25,13 +27,18 @@ import Testing
                 _ = ColumnDefinition.fieldListPayload(payload, isExtended: capabilities.contains(.extendedMetadata))
             }
             // As a stream: with a head that may lie, in two parts.
-            var stream = [UInt8(truncatingIfNeeded: bytes.count), UInt8(truncatingIfNeeded: bytes.count >> 8), 0, 0] + bytes
-            if input % 16 == 0 { stream[Int.random(in: 0..<4, using: &random)] = UInt8.random(in: 0...255, using: &random) }
+            var stream =
+                [UInt8(truncatingIfNeeded: bytes.count), UInt8(truncatingIfNeeded: bytes.count >> 8), 0, 0] + bytes
+            if input % 16 == 0 {
+                stream[Int.random(in: 0..<4, using: &random)] = UInt8.random(in: 0...255, using: &random)
+            }
             let cut = Int.random(in: 0...stream.count, using: &random)
             for part in [stream[..<cut], stream[cut...]] {
                 part.withUnsafeBytes { reader.append($0) }
                 do {
-                    while try reader.next({ payload, _ in ClientCommand(payload: payload, capabilities: capabilities) }) != nil {}
+                    while try reader.next({ payload, _ in ClientCommand(payload: payload, capabilities: capabilities) })
+                        != nil
+                    {}
                 } catch { reader = PacketReader(payloadBytesMax: 1 << 16) }
             }
         }
@@ -40,7 +47,9 @@ import Testing
 
     /// As the drivers of seven languages sent them.
     private static func payloads() throws -> [[UInt8]] {
-        let url = try #require(Bundle.module.url(forResource: "Golden", withExtension: nil)).appendingPathComponent("drivers.packets")
+        let url = try #require(Bundle.module.url(forResource: "Golden", withExtension: nil)).appendingPathComponent(
+            "drivers.packets"
+        )
         var (rest, found) = ([UInt8](try Data(contentsOf: url))[...], [[UInt8]]())
         while rest.count >= 4 {
             let count = Int(rest[rest.startIndex]) | Int(rest[rest.startIndex + 1]) << 8
@@ -60,7 +69,11 @@ import Testing
             case 1: bytes.removeLast(bytes.count - index)
             case 2: bytes.insert(UInt8.random(in: 0...255, using: &random), at: index)
             // Lengths that begin with these have two, three or eight bytes more.
-            case 3: bytes.replaceSubrange(index..., with: [[0xfc, 0xfd, 0xfe, 0xff].randomElement(using: &random) ?? 0xff] + bytes[index...])
+            case 3:
+                bytes.replaceSubrange(
+                    index...,
+                    with: [[0xfc, 0xfd, 0xfe, 0xff].randomElement(using: &random) ?? 0xff] + bytes[index...]
+                )
             default: bytes.replaceSubrange(index..., with: corpus.randomElement(using: &random) ?? [])
             }
         }

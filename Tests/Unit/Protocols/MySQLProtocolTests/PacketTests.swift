@@ -63,8 +63,8 @@ import Testing
                     lasts += piece.isLast ? 1 : 0
                     if let bytes = piece.packetBytes { lengths.append(bytes) }
                     return [UInt8](piece.bytes)
-                })
-            {
+                }
+            ) {
                 read += piece
             }
         } while at < count
@@ -102,7 +102,9 @@ import Testing
         var sequence: UInt8 = 0
         let bytes = framed(pattern(0xff_ffff + 3), sequence: &sequence)
         bytes[..<(bytes.count - 3)].withUnsafeBytes { joining.append($0) }
-        #expect(throws: PacketError.payloadTooLarge(bytes: 0xff_ffff + 3, limit: 0xff_ffff + 2)) { try joining.next { _, _ in } }
+        #expect(throws: PacketError.payloadTooLarge(bytes: 0xff_ffff + 3, limit: 0xff_ffff + 2)) {
+            try joining.next { _, _ in }
+        }
     }
 
     @Test func `the memory of a large packet is given back`() throws {

@@ -5,8 +5,17 @@ import Testing
 @Suite struct ReplicaSessionTests {
     private static let salt = Array(1...20 as ClosedRange<UInt8>)
 
-    private func makeSession(salt: [UInt8] = salt, verify: @escaping ReplicaSession.PasswordVerifier = { _, _, _ in true }) -> ReplicaSession {
-        ReplicaSession(serverVersion: "10.11.19-MariaDB-ddbnode", connectionID: 7, salt: salt, masterServerID: 1, verify: verify)
+    private func makeSession(
+        salt: [UInt8] = salt,
+        verify: @escaping ReplicaSession.PasswordVerifier = { _, _, _ in true }
+    ) -> ReplicaSession {
+        ReplicaSession(
+            serverVersion: "10.11.19-MariaDB-ddbnode",
+            connectionID: 7,
+            salt: salt,
+            masterServerID: 1,
+            verify: verify
+        )
     }
 
     private func handshake(plugin: String = "mysql_native_password", auth: [UInt8] = []) -> [UInt8] {
@@ -60,9 +69,12 @@ import Testing
         let request = try #require(session.received(dump.payload, dump.sequence).dumpRequest)
         #expect(request.position == Position(GTID("0-1-2")) || request.position == Position(GTID("0-1-5")))
         #expect(request.slaveConnectState == request.position.description)
-        #expect(request.heartbeatPeriodNanoseconds == 1_000_000_000 && request.strictMode && request.replicaServerID == 2)
+        #expect(
+            request.heartbeatPeriodNanoseconds == 1_000_000_000 && request.strictMode && request.replicaServerID == 2
+        )
         #expect(!request.isNonBlocking && request.wantsAnnotations)
-        // The master there has semi-sync off, which the answer to its question says; the replica sets its variable all the same.
+        // The master there has semi-sync off, which the answer to its question says; the replica sets its variable all
+        // the same.
         #expect(request.semiSync == exchanges.contains { $0.client?.payload.contains("@rpl_semi_sync_slave") == true })
         #expect(request.firstPacketSequence == exchanges.last?.server.first?.sequence)
     }
@@ -101,10 +113,20 @@ import Testing
     }
 
     @Test func `a client of another plugin is asked to answer as mysql_native_password`() throws {
-        var session = makeSession { user, salt, response in user == Array("follower".utf8) && salt == Self.salt && response == [9, 9] }
+        var session = makeSession { user, salt, response in
+            user == Array("follower".utf8) && salt == Self.salt && response == [9, 9]
+        }
         _ = session.started()
         let asked = try replies(session.received(handshake(plugin: "client_ed25519", auth: [1]), 1))
-        #expect(asked == [Capture.Line(fromClient: false, sequence: 2, payload: [0xfe] + Array("mysql_native_password\0".utf8) + Self.salt + [0])])
+        #expect(
+            asked == [
+                Capture.Line(
+                    fromClient: false,
+                    sequence: 2,
+                    payload: [0xfe] + Array("mysql_native_password\0".utf8) + Self.salt + [0]
+                )
+            ]
+        )
         let answer = try replies(session.received([9, 9], 3))
         #expect(answer == [Capture.Line(fromClient: false, sequence: 4, payload: OKPacket().payload)])
     }
@@ -138,7 +160,10 @@ import Testing
     @Test func `user variables are kept, unknown system variables are told so`() throws {
         var session = try makeLoggedIn()
         #expect(try value(session.query("SELECT @nothing")) == nil)
-        #expect(try error(session.query("set @A = 'it''s \\' a', @b:=-1.5 ,@c=@@global.server_id, @d = @A, @e=NULL;")) == nil)
+        #expect(
+            try error(session.query("set @A = 'it''s \\' a', @b:=-1.5 ,@c=@@global.server_id, @d = @A, @e=NULL;"))
+                == nil
+        )
         #expect(try value(session.query("SELECT @a")) == "it's ' a")
         #expect(try value(session.query("SELECT @d")) == "it's ' a")
         #expect(try value(session.query("SELECT @b")) == "-1.5")
@@ -173,7 +198,9 @@ import Testing
     // MARK: Dumps
 
     private let dump: [UInt8] = [0x12] + little(UInt32(4)) + little(UInt16(2)) + little(UInt32(2))
-    private let settings = ["@mariadb_slave_capability=4", "@master_binlog_checksum=@@global.binlog_checksum", "@slave_connect_state=''"]
+    private let settings = [
+        "@mariadb_slave_capability=4", "@master_binlog_checksum=@@global.binlog_checksum", "@slave_connect_state=''",
+    ]
 
     @Test(arguments: [0, 1, 2])
     func `a dump without one of the settings it needs is refused for good`(missing: Int) throws {
@@ -184,7 +211,10 @@ import Testing
         #expect(error.code == 1236 && actions.last == .disconnect(.refused(error)))
     }
 
-    @Test(arguments: ["@slave_connect_state='0-1'", "@slave_connect_state='golden.000001'", "@slave_until_gtid='0-1-9'", "@slave_connect_state=NULL"])
+    @Test(arguments: [
+        "@slave_connect_state='0-1'", "@slave_connect_state='golden.000001'", "@slave_until_gtid='0-1-9'",
+        "@slave_connect_state=NULL",
+    ])
     func `a dump that can't be served is refused for good`(setting: String) throws {
         var session = try makeLoggedIn()
         for setting in settings + [setting] { _ = session.query("SET \(setting)") }
@@ -222,7 +252,9 @@ import Testing
             for _ in 0..<Int.random(in: 0...2, using: &random) where !payload.isEmpty {
                 payload[Int.random(in: 0..<payload.count, using: &random)] = UInt8.random(in: 0...255, using: &random)
             }
-            payload.removeLast(Bool.random(using: &random) ? 0 : Int.random(in: 0...min(3, payload.count), using: &random))
+            payload.removeLast(
+                Bool.random(using: &random) ? 0 : Int.random(in: 0...min(3, payload.count), using: &random)
+            )
             _ = session.received(payload, line.sequence)
         }
     }

@@ -16,8 +16,13 @@ import Testing
         let long = ERRPacket(code: 1, state: "HY000", message: String(repeating: "x", count: 10_000))
         #expect(long.payload.count == 9 + ERRPacket.messageBytesMax)
         let stateless: [UInt8] = [0xff, 0x10, 0x04] + Array("Too many connections".utf8)
-        #expect(stateless.withUnsafeBytes { ERRPacket(payload: $0) } == ERRPacket(code: 1040, state: "HY000", message: "Too many connections"))
-        for short in [[], [0xff], [0xff, 1], [0, 1, 2]] as [[UInt8]] { #expect(short.withUnsafeBytes { ERRPacket(payload: $0) } == nil) }
+        #expect(
+            stateless.withUnsafeBytes { ERRPacket(payload: $0) }
+                == ERRPacket(code: 1040, state: "HY000", message: "Too many connections")
+        )
+        for short in [[], [0xff], [0xff, 1], [0, 1, 2]] as [[UInt8]] {
+            #expect(short.withUnsafeBytes { ERRPacket(payload: $0) } == nil)
+        }
         #expect([0xff, 1, 0, UInt8(ascii: "#"), 65].withUnsafeBytes { ERRPacket(payload: $0) }?.sqlState == "HY000")
     }
 
@@ -28,7 +33,8 @@ import Testing
     }
 
     @Test func `rows go out with lengths of every size, and NULL`() throws {
-        let values: [[UInt8]?] = [nil, [], Array("x".utf8)] + [250, 251, 65_535, 65_536].map { [UInt8](repeating: 7, count: $0) }
+        let values: [[UInt8]?] =
+            [nil, [], Array("x".utf8)] + [250, 251, 65_535, 65_536].map { [UInt8](repeating: 7, count: $0) }
         var sequence: UInt8 = 1
         let bytes = TextResultSet(columns: values.indices.map { "c\($0)" }, rows: [values]).framed(sequence: &sequence)
         let found = try packets(bytes)

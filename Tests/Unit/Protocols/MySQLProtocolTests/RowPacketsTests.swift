@@ -22,7 +22,10 @@ import Testing
         let rows: [[UInt8]] = [[0, 0, 7], [0, 4]]
         let bytes = packets(rows)
         for count in 0...bytes.count {
-            #expect(leadingRows(Array(bytes.prefix(count)), .binary) == Array(rows.prefix(count < 7 ? 0 : count < 13 ? 1 : 2)))
+            #expect(
+                leadingRows(Array(bytes.prefix(count)), .binary)
+                    == Array(rows.prefix(count < 7 ? 0 : count < 13 ? 1 : 2))
+            )
         }
     }
 

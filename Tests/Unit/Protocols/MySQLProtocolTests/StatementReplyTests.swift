@@ -5,12 +5,16 @@ import Testing
 
 /// What MariaDB 10.11 answered on a connection without EOF packets, byte for byte.
 @Suite struct StatementReplyTests {
-    private func step(_ reply: inout StatementReply, _ payload: [UInt8]) -> StatementReply.Step { payload.withUnsafeBytes { reply.received($0) } }
+    private func step(_ reply: inout StatementReply, _ payload: [UInt8]) -> StatementReply.Step {
+        payload.withUnsafeBytes { reply.received($0) }
+    }
 
     private func text(_ text: String) -> [UInt8] { [UInt8(text.utf8.count)] + Array(text.utf8) }
 
     private func column(_ name: String, extended: [UInt8] = []) -> [UInt8] {
-        text("def") + text("t") + text("a") + text("a") + text(name) + text("v") + extended + [12, 45, 0, 44, 1, 0, 0, 253, 1, 16, 0, 0, 0]
+        text("def") + text("t") + text("a") + text("a") + text(name) + text("v") + extended + [
+            12, 45, 0, 44, 1, 0, 0, 253, 1, 16, 0, 0, 0,
+        ]
     }
 
     private func row(_ reply: inout StatementReply, _ payload: [UInt8]) -> [[UInt8]?]? {
@@ -39,7 +43,9 @@ import Testing
         }
         #expect(columns.map { String(decoding: $0.name, as: UTF8.self) } == ["first", "second"])
         let second = columns[1]
-        #expect((second.type, second.flags, second.charset, second.length) == (253, 4097, 45, 300) && second.decimals == 0)
+        #expect(
+            (second.type, second.flags, second.charset, second.length) == (253, 4097, 45, 300) && second.decimals == 0
+        )
         #expect(second.payload == column("second", extended: text("\u{0}\u{4}json")))
         #expect(row(&reply, text("a") + [0xfb]) == [Array("a".utf8), nil])
         #expect(row(&reply, [0, 0xfc, 3, 0, 1, 2, 3]) == [[], [1, 2, 3]])
@@ -67,7 +73,8 @@ import Testing
             #expect(row(&reply, text("x")) != nil)
             #expect(
                 step(&reply, [0xfe, 0, 0, more ? 10 : 2, 0, 0, 0])
-                    == .ended(StatementEnd(status: more ? [.autocommit, .moreResults] : .autocommit)))
+                    == .ended(StatementEnd(status: more ? [.autocommit, .moreResults] : .autocommit))
+            )
         }
     }
 
@@ -95,8 +102,8 @@ import Testing
     }
 
     @Test(arguments: [
-        [], [0xfe, 0, 0], [0, 1], [0xfd, 1, 0, 0x10], [0, 0, 0, 2, 0x40, 0, 0, 0, 9, 0], [0, 0, 0, 2, 0x40, 0, 0, 0, 3, 0, 9, 1],
-        [2, 2],
+        [], [0xfe, 0, 0], [0, 1], [0xfd, 1, 0, 0x10], [0, 0, 0, 2, 0x40, 0, 0, 0, 9, 0],
+        [0, 0, 0, 2, 0x40, 0, 0, 0, 3, 0, 9, 1], [2, 2],
     ])
     func `what is no head of a reply is refused`(payload: [UInt8]) {
         var reply = StatementReply()
@@ -104,7 +111,9 @@ import Testing
     }
 
     @Test func `a row with a field too many, too few or cut off is refused`() {
-        for payload in [text("a"), text("a") + text("b") + text("c"), text("a") + [5, 1], text("a") + [0xfc, 9], text("a") + [0xff]] as [[UInt8]] {
+        for payload in [
+            text("a"), text("a") + text("b") + text("c"), text("a") + [5, 1], text("a") + [0xfc, 9], text("a") + [0xff],
+        ] as [[UInt8]] {
             var reply = StatementReply()
             _ = step(&reply, [2])
             _ = step(&reply, column("a"))

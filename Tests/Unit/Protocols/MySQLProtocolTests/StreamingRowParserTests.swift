@@ -5,7 +5,8 @@ import Testing
 /// Rows that come piece by piece.
 @Suite struct RowPartsTests {
     private static let fields: [[UInt8]?] = [
-        Array("a".utf8), nil, [], [UInt8](repeating: 7, count: 300), nil, [UInt8](repeating: 0xfb, count: 70_000), Array("end".utf8),
+        Array("a".utf8), nil, [], [UInt8](repeating: 7, count: 300), nil, [UInt8](repeating: 0xfb, count: 70_000),
+        Array("end".utf8),
     ]
 
     private static let payload: [UInt8] = fields.reduce(into: []) { row, field in
@@ -35,7 +36,9 @@ import Testing
         return (fields, parts.isComplete)
     }
 
-    @Test(arguments: [1, 2, 3, 7, 299, 70_001, 1 << 20]) func `however it is cut, a row has the same fields`(step: Int) throws {
+    @Test(arguments: [1, 2, 3, 7, 299, 70_001, 1 << 20]) func `however it is cut, a row has the same fields`(step: Int)
+        throws
+    {
         let found = try #require(read(Self.payload, in: step, count: Self.fields.count))
         #expect(found.fields == Self.fields && found.isWhole)
     }

@@ -21,7 +21,9 @@ import TextProtocol
         for position in [nil, .start, GTID("0-258-7").map { Position($0) }] {
             for more in [false, true] {
                 var end = ResultEnd()
-                (end.affectedRows, end.insertID, end.warningCount, end.status) = (70_000, .max, 3, [.autocommit, .inTransaction])
+                (end.affectedRows, end.insertID, end.warningCount, end.status) = (
+                    70_000, .max, 3, [.autocommit, .inTransaction]
+                )
                 (end.infoMessage, end.position, end.hasMoreResults) = (Array("Rows matched: 1".utf8), position, more)
                 guard case .ended(let found)? = roundTrip(.ended(end)) else { return #expect(Bool(false), "no end") }
                 #expect(found == end)
@@ -32,23 +34,29 @@ import TextProtocol
     @Test func `errors keep their code, state and words`() {
         let long = String(repeating: "é", count: 3000)
         for error in [
-            ReplyError(number: 1062, state: "23000", message: Array("Duplicate entry '\u{0}'".utf8)), ReplyError(.noQuorum, long),
-            ReplyError(number: 0, state: "HY000", message: []),
+            ReplyError(number: 1062, state: "23000", message: Array("Duplicate entry '\u{0}'".utf8)),
+            ReplyError(.noQuorum, long), ReplyError(number: 0, state: "HY000", message: []),
         ] {
-            guard case .failed(let found)? = read(.failed, error.forwardingBytes) else { return #expect(Bool(false), "no error") }
+            guard case .failed(let found)? = read(.failed, error.forwardingBytes) else {
+                return #expect(Bool(false), "no error")
+            }
             #expect(found == error)
         }
     }
 
     @Test func `fields keep their kinds`() {
         let fields: [ReplyField] = [.bareKey("pong"), .text("gtid", ""), .number("affected", 1 << 40)]
-        guard case .done(let found)? = read(.done, fields.flatMap(\.forwardingBytes)) else { return #expect(Bool(false), "no fields") }
+        guard case .done(let found)? = read(.done, fields.flatMap(\.forwardingBytes)) else {
+            return #expect(Bool(false), "no fields")
+        }
         #expect(found == fields)
     }
 
     @Test func `a column keeps all that the server told`() {
         let column = ColumnDefinition(text: "naïve")
-        guard case .column(let found, let isLast)? = read(.lastColumn, column.payload) else { return #expect(Bool(false), "no column") }
+        guard case .column(let found, let isLast)? = read(.lastColumn, column.payload) else {
+            return #expect(Bool(false), "no column")
+        }
         #expect(found == column && isLast && found.name.elementsEqual("naïve".utf8))
     }
 

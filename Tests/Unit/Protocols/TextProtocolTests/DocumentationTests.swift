@@ -8,7 +8,10 @@ import TextProtocol
     @Test func `every error code is in the documentation, and no other`() throws {
         #expect(
             try table(headed: "| code | SQLSTATE | meaning |", in: "TextProtocol.md")
-                == ProtocolErrorCode.allCases.map { "| `\($0.rawValue)` | `\($0.sqlState)` | \($0.manualDescription) |" })
+                == ProtocolErrorCode.allCases.map {
+                    "| `\($0.rawValue)` | `\($0.sqlState)` | \($0.manualDescription) |"
+                }
+        )
     }
 
     @Test func `every command is in the documentation, with its help text`() throws {

@@ -7,15 +7,22 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
 @Suite struct ReplyWriterTests {
     @Test func `a statement's reply is one line of fields`() {
         let fields = ResultEnd(affected: 1, insertID: .max, warnings: 12, position: position)
-        #expect(written { $0.writeOK(fields, into: &$1) } == "OK affected=1 insert_id=18446744073709551615 warnings=12 gtid=0-1-42\n")
+        #expect(
+            written { $0.writeOK(fields, into: &$1) }
+                == "OK affected=1 insert_id=18446744073709551615 warnings=12 gtid=0-1-42\n"
+        )
         #expect(
             written(.json) { $0.writeOK(fields, into: &$1) }
-                == #"{"ok":{"affected":1,"insert_id":18446744073709551615,"warnings":12,"gtid":"0-1-42"}}"# + "\n")
+                == #"{"ok":{"affected":1,"insert_id":18446744073709551615,"warnings":12,"gtid":"0-1-42"}}"# + "\n"
+        )
     }
 
     @Test func `a position that is not known is left out`() {
         #expect(written { $0.writeOK(ResultEnd(), into: &$1) } == "OK affected=0 insert_id=0 warnings=0\n")
-        #expect(written(.json) { $0.writeOK(ResultEnd(), into: &$1) } == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n")
+        #expect(
+            written(.json) { $0.writeOK(ResultEnd(), into: &$1) }
+                == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n"
+        )
     }
 
     @Test func `commands are answered as the protocol says`() throws {
@@ -24,10 +31,16 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(written { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) } == "OK pong node=2 role=slave\n")
         #expect(
             written { $0.writeOK(.role("slave", node: node, epoch: .first, master: master), into: &$1) }
-                == "OK node=2 role=slave epoch=1 master=127.0.0.1:7001\n")
+                == "OK node=2 role=slave epoch=1 master=127.0.0.1:7001\n"
+        )
         #expect(
-            written { $0.writeOK(.role("slave", node: node, epoch: .first, master: nil), into: &$1) } == "OK node=2 role=slave epoch=1 master=-\n")
-        #expect(written(.json) { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) } == #"{"ok":{"pong":true,"node":2,"role":"slave"}}"# + "\n")
+            written { $0.writeOK(.role("slave", node: node, epoch: .first, master: nil), into: &$1) }
+                == "OK node=2 role=slave epoch=1 master=-\n"
+        )
+        #expect(
+            written(.json) { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) }
+                == #"{"ok":{"pong":true,"node":2,"role":"slave"}}"# + "\n"
+        )
         #expect(written { $0.writeOK(.format(.json), into: &$1) } == "OK format=json\n")
         #expect(written { $0.writeOK([ReplyField](), into: &$1) } == "OK\n")
         #expect(written(.json) { $0.writeOK([ReplyField](), into: &$1) } == #"{"ok":{}}"# + "\n")
@@ -42,19 +55,27 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(written { $0.writeError(own, into: &$1) } == "ERR 1146 42S02 Table 'a  b \"' doesn't exist\n")
         #expect(
             written(.json) { $0.writeError(own, into: &$1) }
-                == #"{"error":{"code":1146,"state":"42S02","message":"Table 'a  b \"' doesn't exist"}}"# + "\n")
+                == #"{"error":{"code":1146,"state":"42S02","message":"Table 'a  b \"' doesn't exist"}}"# + "\n"
+        )
         let node = ReplyError(.dropRefused, "a slave may not run DROP; send it to the master at 127.0.0.1:7001")
         #expect(
-            written { $0.writeError(node, into: &$1) } == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n"
+            written { $0.writeError(node, into: &$1) }
+                == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n"
         )
-        #expect(written(.json) { $0.writeError(node, into: &$1) }.hasPrefix(#"{"error":{"code":"DROP-REFUSED","state":"42000","message":"a slave"#))
+        #expect(
+            written(.json) { $0.writeError(node, into: &$1) }.hasPrefix(
+                #"{"error":{"code":"DROP-REFUSED","state":"42000","message":"a slave"#
+            )
+        )
     }
 
-    @Test(arguments: ReplyFormat.allCases) func `a value that comes in parts is written as the whole one is`(format: ReplyFormat) {
+    @Test(arguments: ReplyFormat.allCases) func `a value that comes in parts is written as the whole one is`(
+        format: ReplyFormat
+    ) {
         var dice = Dice(seed: 7)
         let values: [(ColumnType, [UInt8])] = [
-            (.text, bytes("a\tb\n\\\"äöü€𝄞\0")), (.text, [0x61, 0xF0, 0x9D, 0x84, 0x22, 0xFF, 0xC3]), (.text, []), (.blob, Array(0...255)),
-            (.blob, [1]), (.decimal, bytes("-0012.50")), (.bit, [1, 2]),
+            (.text, bytes("a\tb\n\\\"äöü€𝄞\0")), (.text, [0x61, 0xF0, 0x9D, 0x84, 0x22, 0xFF, 0xC3]), (.text, []),
+            (.blob, Array(0...255)), (.blob, [1]), (.decimal, bytes("-0012.50")), (.bit, [1, 2]),
         ]
         let columns = values.map { Column(name: bytes("c"), type: $0.0) }
         let whole = written(format) { writer, out in
@@ -67,7 +88,9 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
                 rows.beginRow(into: &out)
                 for (_, value) in values {
                     rows.beginField(into: &out)
-                    for piece in dice.pieces(of: value, longest: longest) { piece.withUnsafeBytes { rows.appendFieldChunk($0, into: &out) } }
+                    for piece in dice.pieces(of: value, longest: longest) {
+                        piece.withUnsafeBytes { rows.appendFieldChunk($0, into: &out) }
+                    }
                     rows.endField(into: &out)
                 }
                 rows.endRow(into: &out)
@@ -83,7 +106,8 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(
             result(columns, rows, .json)
                 == #"{"columns":[{"name":"id","type":"int"},{"name":"na\tme","type":"varchar"}],"rows":[[1,"Jessy"],[2,null]],"#
-                + #""end":{"rows":2,"warnings":3,"gtid":"0-1-42"}}"# + "\n")
+                + #""end":{"rows":2,"warnings":3,"gtid":"0-1-42"}}"# + "\n"
+        )
         #expect(result(columns, []) == "ROWS id\tna\\tme\n\\. rows=0 warnings=3 gtid=0-1-42\n")
     }
 
@@ -95,7 +119,8 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         rows.write([value], into: &out)
         #expect(out == bytes(#"a\t\n\r\0\\b"#) + [0xFF, 0x0A])
         #expect(
-            result([Column("a")], [[bytes("\\.")], [bytes("\\N")], [nil], [[]]]) == "ROWS a\n\\\\.\n\\\\N\n\\N\n\n\\. rows=4 warnings=3 gtid=0-1-42\n"
+            result([Column("a")], [[bytes("\\.")], [bytes("\\N")], [nil], [[]]])
+                == "ROWS a\n\\\\.\n\\\\N\n\\N\n\n\\. rows=4 warnings=3 gtid=0-1-42\n"
         )
     }
 
@@ -107,14 +132,21 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
             rows.endWithError(ReplyError(.connectionLost, "gone"), into: &out)
         }
         #expect(
-            text(out) == "ROWS a\nx\n\\. ERR CONNECTION-LOST 08007 gone\n" + #"{"columns":[{"name":"a","type":"varchar"}],"rows":[["x"]],"#
-                + #""error":{"code":"CONNECTION-LOST","state":"08007","message":"gone"}}"# + "\n")
+            text(out) == "ROWS a\nx\n\\. ERR CONNECTION-LOST 08007 gone\n"
+                + #"{"columns":[{"name":"a","type":"varchar"}],"rows":[["x"]],"#
+                + #""error":{"code":"CONNECTION-LOST","state":"08007","message":"gone"}}"# + "\n"
+        )
     }
 
     @Test(arguments: [
-        ("0", "0"), ("-7", "-7"), ("18446744073709551615", "18446744073709551615"), ("00042", "42"), ("000", "0"), ("-0012.50", "-12.50"),
-        ("12345678901234567890123456789012345.123456789012345678901234567890", "12345678901234567890123456789012345.123456789012345678901234567890"),
-        ("0.10", "0.10"), ("1e20", "1e20"), ("1.5e-7", "1.5e-7"), ("1E+3", "1E+3"), ("", #""""#), (".5", #"".5""#), ("1.", #""1.""#),
+        ("0", "0"), ("-7", "-7"), ("18446744073709551615", "18446744073709551615"), ("00042", "42"), ("000", "0"),
+        ("-0012.50", "-12.50"),
+        (
+            "12345678901234567890123456789012345.123456789012345678901234567890",
+            "12345678901234567890123456789012345.123456789012345678901234567890"
+        ),
+        ("0.10", "0.10"), ("1e20", "1e20"), ("1.5e-7", "1.5e-7"), ("1E+3", "1E+3"), ("", #""""#), (".5", #"".5""#),
+        ("1.", #""1.""#),
         ("nan", #""nan""#),
         ("1e", #""1e""#), ("-", #""-""#), ("1 ", #""1 ""#),
     ])
@@ -130,7 +162,11 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(jsonValue([0], .varbinary) == #""AA==""#)
         #expect(jsonValue([], .blob) == #""""#)
         #expect(jsonValue(bytes("2024-02-29"), .date) == #""2024-02-29""#)
-        #expect(result([Column(name: bytes("b"), type: .blob)], [], .json).contains(#"{"name":"b","type":"blob","encoding":"base64"}"#))
+        #expect(
+            result([Column(name: bytes("b"), type: .blob)], [], .json).contains(
+                #"{"name":"b","type":"blob","encoding":"base64"}"#
+            )
+        )
     }
 
     @Test func `a string of JSON is valid whatever the bytes`() {

@@ -14,8 +14,9 @@ import TextProtocol
     }
 
     @Test(arguments: [
-        ("SELECT 'a long", " line'\nSELECT 2\n"), (".sql 10\n", "1234567890\nSELECT 2\n"), (".sql 10\n123456", "7890\r\nSELECT 2\n"),
-        (".sql 10\n1234567890\r", "\nSELECT 2\n"), (".sql 10\n1234567890", "\nSELECT 2\n"),
+        ("SELECT 'a long", " line'\nSELECT 2\n"), (".sql 10\n", "1234567890\nSELECT 2\n"),
+        (".sql 10\n123456", "7890\r\nSELECT 2\n"), (".sql 10\n1234567890\r", "\nSELECT 2\n"),
+        (".sql 10\n1234567890", "\nSELECT 2\n"),
     ])
     func `a request that is given up is skipped to its end, and the next one is read`(begun: String, rest: String) {
         for first in ["", "SELECT 1\n"] {
@@ -57,8 +58,9 @@ import TextProtocol
     }
 
     @Test(arguments: [
-        (".ping", Command.ping), (".role", .role), (".status", .admin(.status)), (".nodes ", .admin(.nodes)), (".reset", .reset), (".help", .help),
-        (".quit", .quit), (".format tsv", .format(.tsv)), (".format\t json ", .format(.json)), (".link 3", .link(version: 3)),
+        (".ping", Command.ping), (".role", .role), (".status", .admin(.status)), (".nodes ", .admin(.nodes)),
+        (".reset", .reset), (".help", .help), (".quit", .quit), (".format tsv", .format(.tsv)),
+        (".format\t json ", .format(.json)), (".link 3", .link(version: 3)),
         (".forwarded 3 2", NodeID(rawValue: 3).map { .forwarded(by: $0, version: 2) } ?? .ping),
         (".wait 0-1-42", .wait(Position(GTID(domain: 0, server: 1, sequence: 42)), milliseconds: nil)),
         (".wait 0-1-42 500", .wait(Position(GTID(domain: 0, server: 1, sequence: 42)), milliseconds: 500)),
@@ -79,8 +81,10 @@ import TextProtocol
 
     @Test(
         arguments: [
-            ("shop", "shop", nil), (" shop.users ", "shop", "users"), ("`a.b`.`c ``d`", "a.b", "c `d"), ("`a b`", "a b", nil), ("ä.`x`", "ä", "x"),
-        ] as [(String, String, String?)])
+            ("shop", "shop", nil), (" shop.users ", "shop", "users"), ("`a.b`.`c ``d`", "a.b", "c `d"),
+            ("`a b`", "a b", nil), ("ä.`x`", "ä", "x"),
+        ] as [(String, String, String?)]
+    )
     func `what to verify is named as in SQL`(text: String, database: String, table: String?) throws {
         guard case .command(.admin(.verify(let scope))) = try #require(requests(".verify \(text)\n").first) else {
             Issue.record("no command")
@@ -90,9 +94,10 @@ import TextProtocol
     }
 
     @Test(arguments: [
-        ".ping now", ".format", ".format xml", ".format tsv json", ".wait", ".wait 0-1", ".wait 0-1-2 soon", ".wait 0-1-2 -1", ".wait 0-1-2 3 4",
-        ".verify a.b.c", ".verify a b", ".verify .a", ".verify a.", ".verify `a", ".verify `a`b", ".verify ``", ".peer", ".auth", ".auth app", ".sql",
-        ".id", ".id a/b", ".id a b", ".outcome", ".outcome 'x'", ".sql x", ".sql -1", ".sql 1 2", ".link", ".link x",
+        ".ping now", ".format", ".format xml", ".format tsv json", ".wait", ".wait 0-1", ".wait 0-1-2 soon",
+        ".wait 0-1-2 -1", ".wait 0-1-2 3 4", ".verify a.b.c", ".verify a b", ".verify .a", ".verify a.", ".verify `a",
+        ".verify `a`b", ".verify ``", ".peer", ".auth", ".auth app", ".sql", ".id", ".id a/b", ".id a b", ".outcome",
+        ".outcome 'x'", ".sql x", ".sql -1", ".sql 1 2", ".link", ".link x",
         ".forwarded", ".forwarded 3", ".forwarded x 2", ".forwarded 3 4 5",
     ])
     func `wrong arguments are answered in their place and the connection goes on`(line: String) throws {
@@ -155,7 +160,11 @@ import TextProtocol
     }
 
     @Test func `a body over the limit is answered once and skipped`() {
-        #expect(requests(".sql 21\n" + String(repeating: "\n", count: 21) + "\n.ping\n", limit: 20) == [tooLong(20), .command(.ping)])
+        #expect(
+            requests(".sql 21\n" + String(repeating: "\n", count: 21) + "\n.ping\n", limit: 20) == [
+                tooLong(20), .command(.ping),
+            ]
+        )
         #expect(requests(".sql 99999999999999999999999\n.ping\n", limit: 30) == [tooLong(30)])
         let most = String(repeating: "\n", count: 20)
         #expect(requests(".sql 20\n" + most + "\n", limit: 20) == [.sql(bytes(most))])
@@ -194,12 +203,15 @@ import TextProtocol
     @Test func `however the bytes are cut, the requests are the same`() {
         var dice = Dice(seed: 42)
         let parts = [
-            "SELECT 1\n", ".ping\r\n", "\n", "\r", "\r\n", ".sql 4\na\nb\n\n", ".sql 40\n" + String(repeating: "\nx", count: 20) + "\r\n", ".nope\n",
-            String(repeating: "y", count: 33), String(repeating: "z", count: 32) + "\r\n", ".sql x\n", " \t\n", "\u{0}", "é\n", ".wait 0-1-2 3\n",
+            "SELECT 1\n", ".ping\r\n", "\n", "\r", "\r\n", ".sql 4\na\nb\n\n",
+            ".sql 40\n" + String(repeating: "\nx", count: 20) + "\r\n", ".nope\n", String(repeating: "y", count: 33),
+            String(repeating: "z", count: 32) + "\r\n", ".sql x\n", " \t\n", "\u{0}", "é\n", ".wait 0-1-2 3\n",
             ".sql 2\nabc\n", ".sql 5",
         ]
         for _ in 0..<2000 {
-            let input = (0..<Int.random(in: 1...12, using: &dice)).flatMap { _ in bytes(parts.randomElement(using: &dice) ?? "") }
+            let input = (0..<Int.random(in: 1...12, using: &dice)).flatMap { _ in
+                bytes(parts.randomElement(using: &dice) ?? "")
+            }
             let whole = requests(input, limit: 32)
             #expect(requests(pieces: dice.pieces(of: input, longest: 7), limit: 32) == whole)
             #expect(requests(pieces: input.map { [$0] }, limit: 32) == whole)
@@ -210,7 +222,8 @@ import TextProtocol
         var dice = Dice(seed: 7)
         let alphabet = bytes(".sqlping 0123\n\r\t\\;x") + [0, 0xFF]
         for _ in 0..<2000 {
-            let input = (0..<Int.random(in: 0...80, using: &dice)).map { _ in alphabet.randomElement(using: &dice) ?? 0 }
+            let input = (0..<Int.random(in: 0...80, using: &dice)).map { _ in alphabet.randomElement(using: &dice) ?? 0
+            }
             let all = requests(input, limit: 16)
             #expect(all.count <= input.count)
             #expect(all.allSatisfy { if case .sql(let sql) = $0 { sql.count <= 16 } else { true } })
@@ -219,7 +232,10 @@ import TextProtocol
 }
 
 private func tooLong(_ limit: Int) -> Request {
-    .malformed(code: .lineTooLong, message: "a request is at most \(limit) bytes long here; this one was skipped, send it in parts")
+    .malformed(
+        code: .lineTooLong,
+        message: "a request is at most \(limit) bytes long here; this one was skipped, send it in parts"
+    )
 }
 
 private func requests(_ input: String, limit: Int = 1000) -> [Request] { requests(bytes(input), limit: limit) }

@@ -85,7 +85,15 @@ private enum Reply {
     static func any(_ dice: inout Dice) -> Reply {
         let error = ReplyError(number: 1205, state: "HY000", message: bytes(#"no "end":{ or ],"end":{ here"#))
         switch Int.random(in: 0..<4, using: &dice) {
-        case 0: return .ok(ResultEnd(affected: dice.next(), insertID: 0, warnings: 1, position: Bool.random(using: &dice) ? gtid : nil))
+        case 0:
+            return .ok(
+                ResultEnd(
+                    affected: dice.next(),
+                    insertID: 0,
+                    warnings: 1,
+                    position: Bool.random(using: &dice) ? gtid : nil
+                )
+            )
         case 1: return .error(Bool.random(using: &dice) ? error : ReplyError(.notReady, "ask again"))
         default:
             let width = Int.random(in: 1...4, using: &dice)
@@ -98,7 +106,8 @@ private enum Reply {
 
     private static func value(_ dice: inout Dice) -> [UInt8]? {
         let choices: [[UInt8]?] = [
-            nil, [], bytes("\\N"), bytes("\\."), bytes("\\. rows=1"), bytes(#"],"end":{"rows":1}}"#), [0x0A, 0x0D, 0x09, 0, 0x5C],
+            nil, [], bytes("\\N"), bytes("\\."), bytes("\\. rows=1"), bytes(#"],"end":{"rows":1}}"#),
+            [0x0A, 0x0D, 0x09, 0, 0x5C],
         ]
         if Bool.random(using: &dice) { return choices.randomElement(using: &dice) ?? nil }
         return (0..<Int.random(in: 0...700, using: &dice)).map { _ in UInt8.random(in: 0...255, using: &dice) }
@@ -112,7 +121,11 @@ private enum Reply {
         case .rows(let columns, let rows, let failed):
             var set = writer.beginRows(columns, into: &out)
             for row in rows { set.write(row, into: &out) }
-            if let failed { set.endWithError(failed, into: &out) } else { set.end(warnings: 0, gtid: Self.gtid, into: &out) }
+            if let failed {
+                set.endWithError(failed, into: &out)
+            } else {
+                set.end(warnings: 0, gtid: Self.gtid, into: &out)
+            }
         }
     }
 
@@ -122,7 +135,10 @@ private enum Reply {
         case .error(let error): [.error(code: error.word, message: text(error.message))]
         case .rows(let columns, let rows, let failed):
             [.columns(columns.map { text(Array($0.name)) })] + rows.map { .row($0) }
-                + [failed.map { .error(code: $0.word, message: text($0.message)) } ?? .end(rows: String(rows.count), gtid: Self.gtid.description)]
+                + [
+                    failed.map { .error(code: $0.word, message: text($0.message)) }
+                        ?? .end(rows: String(rows.count), gtid: Self.gtid.description)
+                ]
         }
     }
 
@@ -145,7 +161,8 @@ private enum Seen: Equatable {
     init(_ event: ReplyEvent) {
         switch event {
         case .ok(let pairs): self = .ok(affected: pairs["affected"], gtid: pairs["gtid"])
-        case .error(let failure), .endError(let failure): self = .error(code: failure.code, message: text(failure.message))
+        case .error(let failure), .endError(let failure):
+            self = .error(code: failure.code, message: text(failure.message))
         case .columns(let names): self = .columns(names.map(text))
         case .row(let values): self = .row(values)
         case .end(let pairs): self = .end(rows: pairs["rows"], gtid: pairs["gtid"])

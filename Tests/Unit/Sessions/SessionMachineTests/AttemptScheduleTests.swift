@@ -17,7 +17,9 @@ struct AttemptScheduleTests {
         func steps(_ times: Int..., isBehind: Bool = false) -> [AttemptSchedule.Step] {
             times.map { schedule.next(isBehindAnother: isBehind, nowMs: $0) }
         }
-        #expect(steps(10) + steps(900, 1000, isBehind: true) == [.attempt(milliseconds: 150), .pause, .lockWaitTimeout])
+        #expect(
+            steps(10) + steps(900, 1000, isBehind: true) == [.attempt(milliseconds: 150), .pause, .lockWaitTimeout]
+        )
         schedule.attemptFailed(hasOldBlocker: true, nowMs: 150)
         #expect(steps(800, 860) == [.pause, .attempt(milliseconds: 140)])
         schedule.attemptFailed(hasOldBlocker: true, nowMs: 990)
@@ -29,9 +31,15 @@ struct AttemptScheduleTests {
 
     @Test func `a column or an alias is not taken for a table`() {
         let names = TableNames(
-            digests: ["UPDATE orders SET status = ?", "SELECT n AS t FROM e.u JOIN `V` ON a = b", "RENAME TABLE p TO q, r TO p"], database: "d")
+            digests: [
+                "UPDATE orders SET status = ?", "SELECT n AS t FROM e.u JOIN `V` ON a = b",
+                "RENAME TABLE p TO q, r TO p",
+            ],
+            database: "d"
+        )
         #expect(
             names.claimed == ["d.p", "d.q", "d.r"] && names.used == names.claimed.union(["d.orders", "e.u", "d.V"])
-                && names.possible.contains("d.status"))
+                && names.possible.contains("d.status")
+        )
     }
 }

@@ -20,7 +20,8 @@ import Testing
         }
     }
 
-    private func answer(_ machine: inout ForwardingMachine, _ end: ForwardingMachine.ReplyEnd = .fields([])) -> [String] {
+    private func answer(_ machine: inout ForwardingMachine, _ end: ForwardingMachine.ReplyEnd = .fields([])) -> [String]
+    {
         _ = machine.replyPartReceived(end)
         return names(machine.sessionStateReported(MasterSessionReport(pins: .transaction, lexicalMode: .standard)))
     }

@@ -48,14 +48,18 @@ import Testing
         #expect(session.nowMs < 2100)
     }
 
-    @Test(arguments: [false, true]) func `a master that stops lets a slave send the statement to its successor`(isForwarded: Bool) {
+    @Test(arguments: [false, true]) func `a master that stops lets a slave send the statement to its successor`(
+        isForwarded: Bool
+    ) {
         var session = SimulatedSession(.master)
         if isForwarded { session.machine.state.becameForwarded() }
         session.node.isStopping = true
         #expect(session.send(insert) == [.error(isForwarded ? .noLongerMaster : .shuttingDown)])
     }
 
-    @Test(arguments: [false, true]) func `the row count of a recovered write is never taken from the next master`(isMasterPort: Bool) {
+    @Test(arguments: [false, true]) func `the row count of a recovered write is never taken from the next master`(
+        isMasterPort: Bool
+    ) {
         var session = SimulatedSession(.slave, isDriver: true)
         session.machine.state.portChosen(isMasterPort: isMasterPort)
         session.machine.state.recordRecoveredWrite(ResultEnd(affected: 3), role: .slave)
@@ -73,10 +77,13 @@ import Testing
     }
 
     @Test(arguments: [
-        ("UPDATE t SET i = 2", true), ("SAVEPOINT s", true), ("CREATE TABLE u (i INT)", false), ("CALL p()", false), ("SET @a = 1", false),
-        ("DO GET_LOCK('a', 0)", false),
+        ("UPDATE t SET i = 2", true), ("SAVEPOINT s", true), ("CREATE TABLE u (i INT)", false), ("CALL p()", false),
+        ("SET @a = 1", false), ("DO GET_LOCK('a', 0)", false),
     ])
-    func `a statement whose report is lost counts as rolled back only if it can have left nothing else`(sql: String, isRolledBack: Bool) {
+    func `a statement whose report is lost counts as rolled back only if it can have left nothing else`(
+        sql: String,
+        isRolledBack: Bool
+    ) {
         var session = writing()
         session.fault = .lostAfterReplying
         #expect(session.send(sql) == [.alreadyWritten])
@@ -94,7 +101,9 @@ import Testing
         for ending in ["ROLLBACK", "BEGIN"] {
             var session = writing()
             session.loseMaster()
-            for sql in [insert, insert, "SELECT 1", "COMMIT"] { #expect(session.send(sql).map(\.error?.code) == [.node(.connectionLost)]) }
+            for sql in [insert, insert, "SELECT 1", "COMMIT"] {
+                #expect(session.send(sql).map(\.error?.code) == [.node(.connectionLost)])
+            }
             #expect(session.runs.count == 2)
             #expect(session.send(ending) + session.send(insert) == [.alreadyWritten, .alreadyWritten])
         }

@@ -12,7 +12,9 @@ import Testing
         var machine = ReplayMachine()
 
         init(_ statements: [String], hiddenWrites: TransactionWrites = []) {
-            (session.node.replaysTransactions, session.reportsDetails, session.hiddenWrites) = (true, true, hiddenWrites)
+            (session.node.replaysTransactions, session.reportsDetails, session.hiddenWrites) = (
+                true, true, hiddenWrites
+            )
             for (index, sql) in statements.enumerated() {
                 begin(sql)
                 session.send(sql)
@@ -23,7 +25,9 @@ import Testing
         mutating func begin(_ sql: String) {
             let bytes = Array(sql.utf8)
             machine.statementReceived(ReplayMachine.Request(bytes, .text, number: 7), hasID: false)
-            let kind = (try? bytes.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()) ?? Classification()
+            let kind =
+                (try? bytes.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get())
+                ?? Classification()
             machine.classified(Statement(bytes, kind), session.machine.state, mode: .standard, session.node)
             machine.executionBegan(masterGeneration: session.node.masterGeneration)
         }
@@ -31,7 +35,9 @@ import Testing
         mutating func end(checksum: UInt64 = 0, error: ReplyError? = nil) -> [String]? {
             var reply = ReplySummary()
             (reply.checksum, reply.heldError) = (checksum, error)
-            return machine.statementEnded(reply, PinnedValues(), session.machine.state, session.node, nowMs: 0)?.map(ReplayTests.name)
+            return machine.statementEnded(reply, PinnedValues(), session.machine.state, session.node, nowMs: 0)?.map(
+                ReplayTests.name
+            )
         }
 
         mutating func lose(_ sql: String, _ error: ReplyError = .masterConnectionLost) -> [String]? {
@@ -60,7 +66,10 @@ import Testing
         #expect(differing.end(checksum: 2) == ["rewind", "abandon", "failed", "resume"])
     }
 
-    @Test(arguments: ["COMMIT", "CREATE TABLE u (i INT)", "CALL p()", "BEGIN", "SET autocommit = 1", "IF 1 THEN COMMIT; END IF", "ROLLBACK"])
+    @Test(arguments: [
+        "COMMIT", "CREATE TABLE u (i INT)", "CALL p()", "BEGIN", "SET autocommit = 1", "IF 1 THEN COMMIT; END IF",
+        "ROLLBACK",
+    ])
     func `a statement that may have ended the transaction is never sent again`(_ sql: String) {
         var recorder = Recorder(Self.transaction)
         #expect(recorder.lose(sql) == ["send", "finish"])
@@ -102,10 +111,15 @@ import Testing
         #expect(!Recorder(query, hiddenWrites: .nonTransactional).machine.isRecording)
     }
 
-    @Test(arguments: [false, true]) func `only a statement that the server has reported on is replayed without a check`(isReported: Bool) {
+    @Test(arguments: [false, true]) func `only a statement that the server has reported on is replayed without a check`(
+        isReported: Bool
+    ) {
         var recorder = Recorder(Self.transaction, hiddenWrites: isReported ? [] : .unreported)
         recorder.session.node.masterGeneration += 1
-        guard case .replay(let entry)? = recorder.machine.masterChanged(isTransactionLost: true, recorder.session.node).last else {
+        guard
+            case .replay(let entry)? = recorder.machine.masterChanged(isTransactionLost: true, recorder.session.node)
+                .last
+        else {
             Issue.record("no replay began")
             return
         }
@@ -120,7 +134,9 @@ import Testing
         for hasCommitted in [false, true] {
             var session = SimulatedSession(.slave, isDriver: true)
             session.masterPosition = hasCommitted ? Position(GTID("0-1-5")) : .start
-            for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT"] { session.send(sql) }
+            for sql in [
+                "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT",
+            ] { session.send(sql) }
             #expect(session.send("UPDATE t SET v = 1").first?.error?.code == (hasCommitted ? .database(1213) : nil))
             #expect(session.runs.count == (hasCommitted ? 2 : 3))
         }
@@ -131,7 +147,9 @@ import Testing
         for sql in ["SELECT * FROM t FOR UPDATE", "UPDATE t SET v = 1"] { session.send(sql) }
         #expect(session.send("SHOW WARNINGS").first?.error == nil)
         session.loseMaster()
-        for sql in ["SELECT ROW_COUNT()", "INSERT INTO t VALUES (FOUND_ROWS())"] { #expect(session.send(sql).first?.error == .diagnosticsLost) }
+        for sql in ["SELECT ROW_COUNT()", "INSERT INTO t VALUES (FOUND_ROWS())"] {
+            #expect(session.send(sql).first?.error == .diagnosticsLost)
+        }
         #expect(session.send("SHOW WARNINGS").first?.error == nil)
         session.send("UPDATE t SET v = 2")
         #expect(session.send("SELECT FOUND_ROWS()").first?.error == .diagnosticsLost)
@@ -144,7 +162,10 @@ import Testing
         for sql in Self.transaction { session.send(sql) }
         session.loseMaster()
         for sql in ["SELECT 1", "SELECT 2", "ROLLBACK"] {
-            #expect(session.machine.state.statusFlags(reported: nil, mode: .standard).contains(.inTransaction), "before \(sql)")
+            #expect(
+                session.machine.state.statusFlags(reported: nil, mode: .standard).contains(.inTransaction),
+                "before \(sql)"
+            )
             session.send(sql)
         }
         #expect(!session.machine.state.statusFlags(reported: nil, mode: .standard).contains(.inTransaction))
@@ -172,6 +193,8 @@ import Testing
             recorder.session.node.masterGeneration += 1
             actions.append(recorder.end(error: .masterConnectionLost))
         }
-        #expect(actions == Array(repeating: ["rewind", "BEGIN"], count: 3) + [["rewind", "abandon", "failed", "resume"]])
+        #expect(
+            actions == Array(repeating: ["rewind", "BEGIN"], count: 3) + [["rewind", "abandon", "failed", "resume"]]
+        )
     }
 }

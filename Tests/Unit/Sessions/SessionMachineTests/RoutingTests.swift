@@ -13,19 +13,33 @@ import Testing
 
     @Test(
         arguments: [
-            ([], "SELECT * FROM t", .local), ([], "SHOW TABLES", .local), ([], "START TRANSACTION READ ONLY", .local), ([], "COMMIT", .local),
-            ([], "SET time_zone = '+01:00'", .local), ([], "SHOW WARNINGS", .local), (["INSERT INTO t VALUES (1)"], "SELECT * FROM t", .local),
-            (["BEGIN", "COMMIT"], "SELECT * FROM t", .local), (["START TRANSACTION READ ONLY"], "INSERT INTO t VALUES (1)", .local),
-            ([], "INSERT INTO t VALUES (1)", .master), ([], "SELECT * FROM t FOR UPDATE", .master), ([], "BEGIN", .master),
-            ([], "SET @a = 1", .master), ([], "CALL p()", .master), ([], "SELECT GET_LOCK('a', 1)", .master), ([], "SET autocommit = 0", .master),
-            ([], "CREATE TEMPORARY TABLE t (a INT)", .master), (["BEGIN"], "SELECT * FROM t", .master), (["SET @a = 1"], "SELECT @a", .master),
-            (["INSERT INTO t VALUES (1)"], "SHOW WARNINGS", .master), ([], "SELECT IS_FREE_LOCK('a')", .master),
-            ([], "SET TRANSACTION READ ONLY", .master), ([], "SET @@tx_isolation = 'SERIALIZABLE'", .master), ([], "SET insert_id = 5", .master),
-            ([], "SET timestamp = UNIX_TIMESTAMP()", .master), ([], "SET timestamp = 5", .local), (["BEGIN"], "SHOW MASTER STATUS", .local),
-            (["START TRANSACTION READ ONLY"], "BEGIN", .master), ([], "START TRANSACTION WITH CONSISTENT SNAPSHOT", .master),
-            (["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"], "START TRANSACTION WITH CONSISTENT SNAPSHOT", .local),
-        ] as [([String], String, Execution.Location)])
-    func `a slave runs a statement where its state and its effects belong`(_ earlier: [String], _ sql: String, _ expected: Execution.Location) {
+            ([], "SELECT * FROM t", .local), ([], "SHOW TABLES", .local), ([], "START TRANSACTION READ ONLY", .local),
+            ([], "COMMIT", .local), ([], "SET time_zone = '+01:00'", .local), ([], "SHOW WARNINGS", .local),
+            (["INSERT INTO t VALUES (1)"], "SELECT * FROM t", .local),
+            (["BEGIN", "COMMIT"], "SELECT * FROM t", .local),
+            (["START TRANSACTION READ ONLY"], "INSERT INTO t VALUES (1)", .local),
+            ([], "INSERT INTO t VALUES (1)", .master), ([], "SELECT * FROM t FOR UPDATE", .master),
+            ([], "BEGIN", .master), ([], "SET @a = 1", .master), ([], "CALL p()", .master),
+            ([], "SELECT GET_LOCK('a', 1)", .master), ([], "SET autocommit = 0", .master),
+            ([], "CREATE TEMPORARY TABLE t (a INT)", .master), (["BEGIN"], "SELECT * FROM t", .master),
+            (["SET @a = 1"], "SELECT @a", .master), (["INSERT INTO t VALUES (1)"], "SHOW WARNINGS", .master),
+            ([], "SELECT IS_FREE_LOCK('a')", .master),
+            ([], "SET TRANSACTION READ ONLY", .master), ([], "SET @@tx_isolation = 'SERIALIZABLE'", .master),
+            ([], "SET insert_id = 5", .master), ([], "SET timestamp = UNIX_TIMESTAMP()", .master),
+            ([], "SET timestamp = 5", .local), (["BEGIN"], "SHOW MASTER STATUS", .local),
+            (["START TRANSACTION READ ONLY"], "BEGIN", .master),
+            ([], "START TRANSACTION WITH CONSISTENT SNAPSHOT", .master),
+            (
+                ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"],
+                "START TRANSACTION WITH CONSISTENT SNAPSHOT", .local
+            ),
+        ] as [([String], String, Execution.Location)]
+    )
+    func `a slave runs a statement where its state and its effects belong`(
+        _ earlier: [String],
+        _ sql: String,
+        _ expected: Execution.Location
+    ) {
         #expect(location(of: sql, after: earlier, on: .slave) == expected)
         #expect(location(of: sql, after: earlier, on: .master) == .local)
     }
@@ -52,7 +66,9 @@ import Testing
         session.send("SET time_zone = '+01:00'")
         session.changeRole()
         #expect(
-            session.send("INSERT INTO t VALUES (1)") == [.alreadyWritten] && session.machine.state.forwarding.session.settings.statements.count == 1)
+            session.send("INSERT INTO t VALUES (1)") == [.alreadyWritten]
+                && session.machine.state.forwarding.session.settings.statements.count == 1
+        )
         session.send("BEGIN")
         session.changeRole()
         #expect(session.send("INSERT INTO t VALUES (1)").map(\.error?.code) == [.node(.connectionLost)])
@@ -80,7 +96,9 @@ import Testing
         #expect(session.runs.allSatisfy { $0.location == .local })
 
         var dump = SimulatedSession(.slave)
-        for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT"] { dump.send(sql) }
+        for sql in [
+            "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT",
+        ] { dump.send(sql) }
         #expect(dump.send("INSERT INTO t VALUES (FOUND_ROWS())").map(\.error?.code) == [.node(.diagnosticsGone)])
     }
 
@@ -107,7 +125,10 @@ import Testing
     @Test func `a session of the master port runs nothing on a slave`() {
         var session = SimulatedSession(.slave, isDriver: true)
         session.machine.state.isBoundToMaster = true
-        for sql in ["SELECT 1", "SET time_zone = '+01:00'", "SHOW MASTER STATUS", "START TRANSACTION READ ONLY", "COMMIT", "KILL 5"] {
+        for sql in [
+            "SELECT 1", "SET time_zone = '+01:00'", "SHOW MASTER STATUS", "START TRANSACTION READ ONLY", "COMMIT",
+            "KILL 5",
+        ] {
             session.send(sql)
         }
         #expect(session.runs.map(\.location) == Array(repeating: .master, count: 6))
@@ -115,8 +136,12 @@ import Testing
 
     @Test func `a setting replaces the earlier ones that it overrides`() {
         var session = SimulatedSession(.slave)
-        for number in 0..<1000 { session.send(number % 2 == 0 ? "SET NAMES latin1" : "SET sql_select_limit = \(number)") }
-        let statements = session.machine.state.forwarding.session.settings.statements.map { String(decoding: $0, as: UTF8.self) }
+        for number in 0..<1000 {
+            session.send(number % 2 == 0 ? "SET NAMES latin1" : "SET sql_select_limit = \(number)")
+        }
+        let statements = session.machine.state.forwarding.session.settings.statements.map {
+            String(decoding: $0, as: UTF8.self)
+        }
         #expect(statements == ["SET NAMES latin1", "SET sql_select_limit = 999"])
     }
 

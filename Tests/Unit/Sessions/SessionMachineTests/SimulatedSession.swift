@@ -19,7 +19,9 @@ struct SimulatedSession {
         var hasVariables = false
         var writes: TransactionWrites = []
 
-        var pins: PinReasons { (transaction == nil ? PinReasons() : .transaction).union(hasVariables ? .variables : []) }
+        var pins: PinReasons {
+            (transaction == nil ? PinReasons() : .transaction).union(hasVariables ? .variables : [])
+        }
     }
 
     struct Run: Equatable {
@@ -62,26 +64,40 @@ struct SimulatedSession {
     private var remote: Connection?
 
     init(_ role: Role, isDriver: Bool = false) {
-        (node.role, node.knowsMaster, node.hasEverBeenReady, node.masterWaitMs, node.readYourWritesWaitMs) = (role, true, true, 200, 100)
+        (node.role, node.knowsMaster, node.hasEverBeenReady, node.masterWaitMs, node.readYourWritesWaitMs) = (
+            role, true, true, 200, 100
+        )
         machine.state.sessionBegan(LoginOptions(), isDriver: isDriver, node)
     }
 
     var context: SessionContext {
         var connection = LocalConnection()
         if local != nil { connection.status = .pinned }
-        var context = SessionContext(node: node, connection: connection, applied: .start, lastRequest: request, nowMs: nowMs)
+        var context = SessionContext(
+            node: node,
+            connection: connection,
+            applied: .start,
+            lastRequest: request,
+            nowMs: nowMs
+        )
         (context.acknowledgedPosition, context.releasedPosition) = (acknowledgedPosition, releasedPosition)
         context.isThrottling = admissionDelayMs != nil && node.role == .master
         return context
     }
 
-    mutating func changeRole() { (node.role, node.roleChangeCount) = (node.role == .master ? .slave : .master, node.roleChangeCount + 1) }
+    mutating func changeRole() {
+        (node.role, node.roleChangeCount) = (node.role == .master ? .slave : .master, node.roleChangeCount + 1)
+    }
 
     /// Breaks the connection to the master between two statements.
-    mutating func loseMaster() { if remote != nil { _ = forward(machine.state.forwarding.connectionLost(reason: "test")) } }
+    mutating func loseMaster() {
+        if remote != nil { _ = forward(machine.state.forwarding.connectionLost(reason: "test")) }
+    }
 
     /// Sends a statement. It starts a new turn unless it is `pipelined` behind the previous one.
-    @discardableResult mutating func send(_ sql: String, pipelined: Bool = false, options: RunOptions = RunOptions()) -> [SessionMachine.Reply] {
+    @discardableResult mutating func send(_ sql: String, pipelined: Bool = false, options: RunOptions = RunOptions())
+        -> [SessionMachine.Reply]
+    {
         if !pipelined { machine.state.clientTurnBegan() }
         let before = replies.count
         request += 1
@@ -98,7 +114,10 @@ struct SimulatedSession {
         case .classify(let sql, let form):
             let kind = try? sql.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()
             let refusal = kind == nil ? ReplyError(.unknownStatement, "test") : nil
-            return machine.classified(GateVerdict(kind.map { Statement(sql, $0, form: form) }, refusal: refusal), before)
+            return machine.classified(
+                GateVerdict(kind.map { Statement(sql, $0, form: form) }, refusal: refusal),
+                before
+            )
         case .split: preconditionFailure("no simulated text has several statements")
         case .awaitAdmission: return machine.admissionScheduled(afterMs: admissionDelayMs ?? 0, context)
         case .backOff(let milliseconds):
@@ -119,7 +138,8 @@ struct SimulatedSession {
             lastOptions = execution.options
             let client = ForwardingMachine.ClientSettings(machine.state, hasAccount: false)
             let outcome =
-                execution.location == .local ? runLocally(execution.statement) : forward(machine.state.forwarding.execute(execution, for: client))
+                execution.location == .local
+                ? runLocally(execution.statement) : forward(machine.state.forwarding.execute(execution, for: client))
             return outcome.map { machine.executionEnded($0, context) } ?? []
         case .lookUpCommit(_, let afterMs):
             nowMs += afterMs
@@ -132,13 +152,19 @@ struct SimulatedSession {
         return []
     }
 
-    private mutating func run(_ kind: Classification, on connection: Connection, at location: Execution.Location) -> Connection {
+    private mutating func run(_ kind: Classification, on connection: Connection, at location: Execution.Location)
+        -> Connection
+    {
         var connection = connection
         runs.append(Run(request: request, location: location, transaction: connection.transaction))
         if case .begin? = kind.transactionVerb { connection.transaction = request }
         if kind.endsTransaction { connection.transaction = nil }
-        connection.writes = connection.transaction == nil ? [] : connection.writes.union(hiddenWrites).union(kind.isWrite ? .transactional : [])
-        if !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { connection.hasVariables = true }
+        connection.writes =
+            connection.transaction == nil
+            ? [] : connection.writes.union(hiddenWrites).union(kind.isWrite ? .transactional : [])
+        if !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) {
+            connection.hasVariables = true
+        }
         return connection
     }
 
@@ -161,7 +187,11 @@ struct SimulatedSession {
         }
         machine.state.local.recordSuccess(statement.classification, changedSession: false)
         machine.state.local.recordServerStatus(
-            inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, writes: connection.writes)
+            inTransaction: connection.transaction != nil,
+            autocommit: true,
+            hasCursors: false,
+            writes: connection.writes
+        )
         local = machine.state.local.pins.isEmpty ? nil : connection
         return .succeeded()
     }
@@ -177,7 +207,8 @@ struct SimulatedSession {
                 if case .send(.greeting)? = pending.first { Issue.record("options precede the greeting") }
                 sendsCommitID = options.commitID != nil
             case .sendInterrupt, .closeIdleConnections: break
-            case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.forwarding.connectionLost(reason: "test")
+            case .connect where fault == .unreachable || !node.knowsMaster:
+                pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
                 remote = Connection()
                 pending += machine.state.forwarding.connected()
@@ -209,7 +240,11 @@ struct SimulatedSession {
         guard failure == nil else { return machine.state.forwarding.connectionLost(reason: "test") }
         var report = MasterSessionReport(pins: remote?.pins ?? [], lexicalMode: .standard)
         if reportsDetails {
-            report.details = MasterSessionReport.Details(hasUncopiedVariables: remote?.hasVariables == true, lastInsertID: 0, settings: [])
+            report.details = MasterSessionReport.Details(
+                hasUncopiedVariables: remote?.hasVariables == true,
+                lastInsertID: 0,
+                settings: []
+            )
             report.details?.writes = remote?.writes
         }
         return machine.state.forwarding.sessionStateReported(report) ?? []

@@ -10,7 +10,9 @@ import Testing
         try Array(sql.utf8).withUnsafeBytes { try classify($0, mode: .standard, prepared: PreparedStatements()).get() }
     }
 
-    private func step(_ sql: String, _ hold: PinReasons = [], _ marks: TransactionFeatures = []) throws -> TransactionIDPlan.Step? {
+    private func step(_ sql: String, _ hold: PinReasons = [], _ marks: TransactionFeatures = []) throws
+        -> TransactionIDPlan.Step?
+    {
         try TransactionIDPlan(#require(TransactionID("x")), what(sql), pins: hold, features: marks)?.step
     }
 
@@ -24,8 +26,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "INSERT INTO t VALUES (1)", "UPDATE t SET a = 1", "DELETE FROM t", "REPLACE t VALUES (1)", "CALL p()", "DO f()", "SELECT f()",
-        "SELECT * FROM t FOR UPDATE", "CREATE TEMPORARY TABLE t (a INT)",
+        "INSERT INTO t VALUES (1)", "UPDATE t SET a = 1", "DELETE FROM t", "REPLACE t VALUES (1)", "CALL p()", "DO f()",
+        "SELECT f()", "SELECT * FROM t FOR UPDATE", "CREATE TEMPORARY TABLE t (a INT)",
     ])
     func `a write is a transaction of its own`(_ sql: String) throws {
         #expect(try step(sql) == .begin)
@@ -53,8 +55,9 @@ import Testing
     }
 
     @Test(arguments: [
-        "CREATE TABLE t (a INT)", "DROP TABLE t", "TRUNCATE t", "GRANT SELECT ON d.* TO me", "LOCK TABLES t READ", "UNLOCK TABLES", "FLUSH TABLES",
-        "XA START 'x'", "BEGIN NOT ATOMIC COMMIT; END", "EXECUTE IMMEDIATE @x", "INSERT INTO t VALUES (ROW_COUNT())",
+        "CREATE TABLE t (a INT)", "DROP TABLE t", "TRUNCATE t", "GRANT SELECT ON d.* TO me", "LOCK TABLES t READ",
+        "UNLOCK TABLES", "FLUSH TABLES", "XA START 'x'", "BEGIN NOT ATOMIC COMMIT; END", "EXECUTE IMMEDIATE @x",
+        "INSERT INTO t VALUES (ROW_COUNT())",
     ])
     func `what commits by itself is refused`(_ sql: String) throws {
         #expect(try isRefused(sql))

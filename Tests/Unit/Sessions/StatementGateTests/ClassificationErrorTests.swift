@@ -223,10 +223,14 @@ struct UnsortedTests {
 
     @Test func `Unicode's own blanks and look-alikes separate nothing`() {
         let scalars = [
-            "\u{A0}", "\u{AD}", "\u{1680}", "\u{2003}", "\u{200B}", "\u{2028}", "\u{3000}", "\u{FEFF}", "\u{FF1B}", "\u{2018}", "\u{1F600}",
+            "\u{A0}", "\u{AD}", "\u{1680}", "\u{2003}", "\u{200B}", "\u{2028}", "\u{3000}", "\u{FEFF}", "\u{FF1B}",
+            "\u{2018}", "\u{1F600}",
         ]
         for scalar in scalars {
-            for text in ["DROP\(scalar)TABLE t", "SELECT 1 FOR\(scalar)UPDATE", "\(scalar)SELECT 1", "SELECT 1\(scalar) DROP TABLE t"] {
+            for text in [
+                "DROP\(scalar)TABLE t", "SELECT 1 FOR\(scalar)UPDATE", "\(scalar)SELECT 1",
+                "SELECT 1\(scalar) DROP TABLE t",
+            ] {
                 #expect(sorted(text).reason == .strayCharacter, "\(text.unicodeScalars.map(\.value))")
             }
             #expect(sorted("SELECT '\(scalar)', `\(scalar)` /* \(scalar) */").classification?.statementClass == .read)
@@ -235,13 +239,18 @@ struct UnsortedTests {
 
     @Test func `nothing at all is empty, and a comment is a statement that does nothing`() {
         for text in ["", " ", "\t\r\n\u{0B}\u{0C}"] { #expect(sorted(text).reason == .empty) }
-        for text in ["-- x", "/* x */", "# x", "/*! */", "/*!99999 */", "/* x */;", " /**/ ", "EXECUTE IMMEDIATE '/* x */'"] {
+        for text in [
+            "-- x", "/* x */", "# x", "/*! */", "/*!99999 */", "/* x */;", " /**/ ", "EXECUTE IMMEDIATE '/* x */'",
+        ] {
             #expect(sorted(text).classification?.classes == StatementClasses(.read), "\(text)")
         }
     }
 
     @Test func `a NUL byte outside strings is refused`() {
-        for text in ["SELECT\0 1", "\0SELECT 1", "SELECT 1\0", "DROP\0TABLE t", "SELECT 1 -- x\0\n", "SELECT /* \0 */ 1", "SELECT `a\0b`"] {
+        for text in [
+            "SELECT\0 1", "\0SELECT 1", "SELECT 1\0", "DROP\0TABLE t", "SELECT 1 -- x\0\n", "SELECT /* \0 */ 1",
+            "SELECT `a\0b`",
+        ] {
             #expect(sorted(text).reason == .nulByte, "\(text)")
         }
         #expect(sorted("SELECT 'a\0b'").classification?.statementClass == .read)
@@ -250,12 +259,15 @@ struct UnsortedTests {
 
     @Test func `invalid UTF-8 is refused outside strings and quoted names, and passes inside`() {
         let invalid: [[UInt8]] = [
-            [0x80], [0xC0, 0xA0], [0xE0, 0x80, 0xA0], [0xED, 0xA0, 0x80], [0xF4, 0x90, 0x80, 0x80], [0xFF], [0xC3], [0xE2, 0x82],
+            [0x80], [0xC0, 0xA0], [0xE0, 0x80, 0xA0], [0xED, 0xA0, 0x80], [0xF4, 0x90, 0x80, 0x80], [0xFF], [0xC3],
+            [0xE2, 0x82],
         ]
         for bytes in invalid {
             #expect(sorted(Array("SELECT a".utf8) + bytes).reason == .invalidUTF8)
             #expect(sorted(Array("SELECT a".utf8) + bytes + Array(" FROM t".utf8)).reason == .invalidUTF8)
-            #expect(sorted(Array("SELECT 1 /*".utf8) + bytes + Array("*/".utf8)).classification?.statementClass == .read)
+            #expect(
+                sorted(Array("SELECT 1 /*".utf8) + bytes + Array("*/".utf8)).classification?.statementClass == .read
+            )
             #expect(sorted(Array("SELECT '".utf8) + bytes + Array("'".utf8)).classification?.statementClass == .read)
             #expect(sorted(Array("SELECT `".utf8) + bytes + Array("`".utf8)).classification?.statementClass == .read)
         }
@@ -282,13 +294,17 @@ struct UnsortedTests {
         #expect(sorted(statements + "SELECT 1").reason == .tooDeep)
         var dynamic = "SELECT 1"
         for _ in 0..<6 {
-            dynamic = "EXECUTE IMMEDIATE '" + dynamic.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "''") + "'"
+            dynamic =
+                "EXECUTE IMMEDIATE '"
+                + dynamic.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "''") + "'"
         }
         #expect(sorted(dynamic).reason == .tooDeep)
         let parentheses = String(repeating: "(", count: 100_000)
         #expect(sorted("SELECT " + parentheses).reason == .unbalancedParentheses)
         #expect(sorted(String(repeating: "EXPLAIN ", count: 100_000) + "SELECT 1").reason != nil)
-        #expect(sorted(String(repeating: "WITH a AS (SELECT 1) ", count: 100_000) + "SELECT 1").reason == .unexpectedWord)
+        #expect(
+            sorted(String(repeating: "WITH a AS (SELECT 1) ", count: 100_000) + "SELECT 1").reason == .unexpectedWord
+        )
     }
 
     private enum Wrong: Error { case sorted }

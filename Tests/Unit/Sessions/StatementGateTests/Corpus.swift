@@ -13,7 +13,9 @@ struct Group: Sendable, CustomStringConvertible {
         self.statementClass = statementClass
         self.master = master
         self.slave = slave
-        statements = lines.split(separator: "\n").map { String($0).split(separator: "¶", omittingEmptySubsequences: false).joined(separator: "\n") }
+        statements = lines.split(separator: "\n").map {
+            String($0).split(separator: "¶", omittingEmptySubsequences: false).joined(separator: "\n")
+        }
     }
 
     var description: String { "\(statementClass): \(statements.first ?? "")" }
@@ -22,8 +24,12 @@ struct Group: Sendable, CustomStringConvertible {
 /// All groups; each was checked by hand against the rules and MariaDB's manual.
 enum Corpus {
     static let groups =
-        [reads, readsOfAllKinds, lockingReads, writes, tableDefinitions, bodies, drops, dropsInside, databases, accounts]
-        + [transactions, sessions, locksForWriting, breaking, breakingInside, administration, kills, files, opaque] + inSession
+        [
+            reads, readsOfAllKinds, lockingReads, writes, tableDefinitions, bodies, drops, dropsInside, databases,
+            accounts,
+        ]
+        + [transactions, sessions, locksForWriting, breaking, breakingInside, administration, kills, files, opaque]
+        + inSession
 }
 
 extension StatementGate.GateDecision {
@@ -48,18 +54,26 @@ extension StatementGate.GateDecision {
 }
 
 func sorted(
-    _ sql: String, mode: LexicalMode = .standard, prepared: PreparedStatements = PreparedStatements()
+    _ sql: String,
+    mode: LexicalMode = .standard,
+    prepared: PreparedStatements = PreparedStatements()
 ) -> Result<Classification, ClassificationError> {
     sorted(Array(sql.utf8), mode: mode, prepared: prepared)
 }
 
 func sorted(
-    _ sql: [UInt8], mode: LexicalMode = .standard, prepared: PreparedStatements = PreparedStatements()
+    _ sql: [UInt8],
+    mode: LexicalMode = .standard,
+    prepared: PreparedStatements = PreparedStatements()
 ) -> Result<Classification, ClassificationError> {
     sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
 }
 
-func verdict(_ result: Result<Classification, ClassificationError>, _ role: Role, _ options: GateOptions = GateOptions()) -> GateDecision {
+func verdict(
+    _ result: Result<Classification, ClassificationError>,
+    _ role: Role,
+    _ options: GateOptions = GateOptions()
+) -> GateDecision {
     decide(result, role: role, options: options, master: "127.0.0.1:7001")
 }
 

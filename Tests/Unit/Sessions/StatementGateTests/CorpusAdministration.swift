@@ -2,7 +2,9 @@ import StatementGate
 
 extension Corpus {
     static let breaking = Group(
-        .breaksReplication, master: "NODE-OWNED", slave: "NODE-OWNED",
+        .breaksReplication,
+        master: "NODE-OWNED",
+        slave: "NODE-OWNED",
         #"""
         SET sql_log_bin = 0
         INSERT INTO mysql.global_priv VALUES ('%', 'me', '{}')
@@ -127,10 +129,13 @@ extension Corpus {
         CREATE FUNCTION IF NOT EXISTS f RETURNS STRING SONAME 'x.so'
         SHUTDOWN
         SHUTDOWN WAIT FOR ALL SLAVES
-        """#)
+        """#
+    )
 
     static let breakingInside = Group(
-        .breaksReplication, master: "NODE-OWNED", slave: "NODE-OWNED",
+        .breaksReplication,
+        master: "NODE-OWNED",
+        slave: "NODE-OWNED",
         #"""
         EXECUTE IMMEDIATE 'SET sql_log_bin = 0'
         EXECUTE IMMEDIATE 'SET sql_' 'log_bin = 0'
@@ -149,10 +154,13 @@ extension Corpus {
         SET STATEMENT max_statement_time = 5, gtid_domain_id = 7 FOR DELETE FROM t
         SET STATEMENT gtid_domain_id = 7 FOR SELECT 1
         SET STATEMENT max_statement_time = 1 FOR SET sql_log_bin = 0
-        """#)
+        """#
+    )
 
     static let administration = Group(
-        .serverAdministration, master: "run", slave: "ADMIN-REFUSED",
+        .serverAdministration,
+        master: "run",
+        slave: "ADMIN-REFUSED",
         #"""
         SET GLOBAL max_connections = 5
         SET @@global.max_connections = 5
@@ -193,11 +201,14 @@ extension Corpus {
         EXECUTE IMMEDIATE 'SET GLOBAL max_connections = 5'
         BEGIN NOT ATOMIC KILL 5; END
         CREATE PROCEDURE p() FLUSH TABLES
-        """#)
+        """#
+    )
 
     /// On the node that they are said to.
     static let kills = Group(
-        .serverAdministration, master: "run", slave: "run",
+        .serverAdministration,
+        master: "run",
+        slave: "run",
         #"""
         KILL 5
         KILL .5
@@ -208,5 +219,6 @@ extension Corpus {
         KILL SOFT USER a
         KILL USER 'a'@'%'
         KILL @x
-        """#)
+        """#
+    )
 }

@@ -2,7 +2,9 @@ import StatementGate
 
 extension Corpus {
     static let bodies = Group(
-        .tableDefinition, master: "run", slave: "forward",
+        .tableDefinition,
+        master: "run",
+        slave: "forward",
         #"""
         CREATE PROCEDURE p() SELECT 1
         CREATE PROCEDURE p() DELETE FROM t
@@ -29,10 +31,13 @@ extension Corpus {
         CREATE EVENT IF NOT EXISTS e ON SCHEDULE AT NOW() + INTERVAL 1 HOUR ON COMPLETION PRESERVE ENABLE COMMENT 'drop' DO BEGIN DELETE FROM t; END
         ALTER EVENT e ON SCHEDULE EVERY 2 DAY DO DELETE FROM t
         EXECUTE IMMEDIATE 'CREATE PROCEDURE p() DELETE FROM t'
-        """#)
+        """#
+    )
 
     static let drops = Group(
-        .drop, master: "run", slave: "DROP-REFUSED",
+        .drop,
+        master: "run",
+        slave: "DROP-REFUSED",
         #"""
         DROP TABLE t
         drop table t
@@ -79,10 +84,13 @@ extension Corpus {
         DROP PACKAGE BODY p
         DROP TABLE `t`
         DROP TABLE drop.t
-        """#)
+        """#
+    )
 
     static let dropsInside = Group(
-        .drop, master: "run", slave: "DROP-REFUSED",
+        .drop,
+        master: "run",
+        slave: "DROP-REFUSED",
         #"""
         ALTER TABLE t DROP COLUMN a
         ALTER TABLE t DROP a
@@ -135,10 +143,13 @@ extension Corpus {
         ALTER EVENT e DO DROP TABLE t
         SET STATEMENT max_statement_time = 1 FOR DROP TABLE t
         SET STATEMENT max_statement_time = (SELECT 1) FOR DROP TABLE t
-        """#)
+        """#
+    )
 
     static let databases = Group(
-        .databaseDefinition, master: "run", slave: "DATABASE-REFUSED",
+        .databaseDefinition,
+        master: "run",
+        slave: "DATABASE-REFUSED",
         #"""
         CREATE DATABASE shop
         CREATE SCHEMA shop
@@ -158,10 +169,13 @@ extension Corpus {
         BEGIN NOT ATOMIC DROP DATABASE shop; END
         BEGIN NOT ATOMIC DROP TABLE t; DROP DATABASE shop; END
         CREATE PROCEDURE p() DROP DATABASE shop
-        """#)
+        """#
+    )
 
     static let accounts = Group(
-        .accounts, master: "run", slave: "ADMIN-REFUSED",
+        .accounts,
+        master: "run",
+        slave: "ADMIN-REFUSED",
         #"""
         CREATE USER a
         CREATE USER 'a'@'%' IDENTIFIED BY 'secret'
@@ -193,5 +207,6 @@ extension Corpus {
         EXECUTE IMMEDIATE 'GRANT SELECT ON *.* TO a'
         BEGIN NOT ATOMIC CREATE USER a; END
         CREATE PROCEDURE p() GRANT SELECT ON *.* TO a
-        """#)
+        """#
+    )
 }

@@ -2,7 +2,9 @@ import StatementGate
 
 extension Corpus {
     static let reads = Group(
-        .read, master: "run", slave: "run",
+        .read,
+        master: "run",
+        slave: "run",
         #"""
         SELECT 1
         select 1;
@@ -102,10 +104,13 @@ extension Corpus {
         SELECT `ｄｒｏｐ` FROM t
         SELECT {d '2020-01-01'}
         SELECT a || b && c ^ ~d FROM t
-        """#)
+        """#
+    )
 
     static let readsOfAllKinds = Group(
-        .read, master: "run", slave: "run",
+        .read,
+        master: "run",
+        slave: "run",
         #"""
         WITH a AS (SELECT 1) SELECT * FROM a
         WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5) SELECT i FROM n
@@ -197,10 +202,13 @@ extension Corpus {
         FOR r IN (SELECT a FROM t) DO SELECT r.a; END FOR
         BEGIN NOT ATOMIC l: LOOP LEAVE l; END LOOP l; END
         BEGIN NOT ATOMIC `drop`: BEGIN SELECT 1; END `drop`; END
-        """#)
+        """#
+    )
 
     static let lockingReads = Group(
-        .lockingRead, master: "run", slave: "forward",
+        .lockingRead,
+        master: "run",
+        slave: "forward",
         #"""
         SELECT * FROM t FOR UPDATE
         SELECT * FROM t FOR UPDATE NOWAIT
@@ -239,5 +247,6 @@ extension Corpus {
         SET STATEMENT max_statement_time = 1 FOR SELECT * FROM t FOR UPDATE
         BEGIN NOT ATOMIC SELECT NEXTVAL(s); END
         SELECT 1e5FROM t FOR UPDATE
-        """#)
+        """#
+    )
 }

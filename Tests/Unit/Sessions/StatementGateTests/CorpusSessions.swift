@@ -2,7 +2,9 @@ import StatementGate
 
 extension Corpus {
     static let transactions = Group(
-        .transaction, master: "session", slave: "session",
+        .transaction,
+        master: "session",
+        slave: "session",
         #"""
         BEGIN
         BEGIN;
@@ -49,10 +51,13 @@ extension Corpus {
         XA ROLLBACK 'a'
         XA RECOVER
         /*!40000 COMMIT */
-        """#)
+        """#
+    )
 
     static let sessions = Group(
-        .session, master: "session", slave: "session",
+        .session,
+        master: "session",
+        slave: "session",
         #"""
         USE shop
         USE `drop`
@@ -138,10 +143,13 @@ extension Corpus {
         KILL HARD CONNECTION CONNECTION_ID ( )
         BEGIN NOT ATOMIC SET @x = 1; SELECT @x; END
         EXECUTE IMMEDIATE 'SET @x = 1'
-        """#)
+        """#
+    )
 
     static let locksForWriting = Group(
-        .session, master: "session", slave: "forward",
+        .session,
+        master: "session",
+        slave: "forward",
         #"""
         LOCK TABLES t WRITE
         LOCK TABLE t LOW_PRIORITY WRITE
@@ -149,10 +157,13 @@ extension Corpus {
         LOCK TABLES t WRITE CONCURRENT
         LOCK/**/TABLES/**/t/**/WRITE
         LOCK TABLES t /*! WRITE */
-        """#)
+        """#
+    )
 
     static let files = Group(
-        .serverFiles, master: "FILES-REFUSED", slave: "FILES-REFUSED",
+        .serverFiles,
+        master: "FILES-REFUSED",
+        slave: "FILES-REFUSED",
         #"""
         SELECT * FROM t INTO OUTFILE '/tmp/x'
         SELECT * INTO OUTFILE '/tmp/x' FROM t
@@ -196,10 +207,13 @@ extension Corpus {
         CREATE TABLE t AS SELECT LOAD_FILE('/etc/passwd')
         CREATE VIEW v AS SELECT LOAD_FILE('/etc/passwd')
         SELECT 1 LIMIT ROWS EXAMINED 5 INTO OUTFILE '/tmp/x'
-        """#)
+        """#
+    )
 
     static let opaque = Group(
-        .opaque, master: "run", slave: "DYNAMIC-REFUSED",
+        .opaque,
+        master: "run",
+        slave: "DYNAMIC-REFUSED",
         #"""
         EXECUTE IMMEDIATE @sql
         EXECUTE IMMEDIATE @sql USING 5
@@ -210,5 +224,6 @@ extension Corpus {
         BEGIN NOT ATOMIC EXECUTE IMMEDIATE x; END
         CREATE PROCEDURE p(s TEXT) EXECUTE IMMEDIATE s
         CREATE PROCEDURE p() BEGIN PREPARE s FROM @x; EXECUTE s; END
-        """#)
+        """#
+    )
 }

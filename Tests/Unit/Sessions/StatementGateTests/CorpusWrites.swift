@@ -2,7 +2,9 @@ import StatementGate
 
 extension Corpus {
     static let writes = Group(
-        .write, master: "run", slave: "forward",
+        .write,
+        master: "run",
+        slave: "forward",
         #"""
         INSERT INTO t VALUES (1)
         INSERT INTO t (a) VALUES ('DROP TABLE t')
@@ -82,10 +84,13 @@ extension Corpus {
         DROP TEMPORARY TABLE t
         DROP TEMPORARY TABLE IF EXISTS t, u
         DROP /* x */ TEMPORARY TABLE t
-        """#)
+        """#
+    )
 
     static let tableDefinitions = Group(
-        .tableDefinition, master: "run", slave: "forward",
+        .tableDefinition,
+        master: "run",
+        slave: "forward",
         #"""
         CREATE TABLE t (a INT)
         CREATE TABLE IF NOT EXISTS t (a INT PRIMARY KEY, `drop` INT DEFAULT 5)
@@ -154,5 +159,6 @@ extension Corpus {
         EXECUTE IMMEDIATE 'CREATE TABLE t (a INT)'
         BEGIN NOT ATOMIC CREATE TABLE t (a INT); END
         SET STATEMENT lock_wait_timeout = 1 FOR ALTER TABLE t ADD a INT
-        """#)
+        """#
+    )
 }

@@ -12,7 +12,10 @@ struct FactsTests {
         (.setsSessionVariable, "SET NAMES utf8mb4"),
         (.setsSessionVariable, "SET character_set_client = utf8mb4"),
         ([.setsSessionVariable, .setsCharset, .readsUserVariable], "SET character_set_client = @x"),
-        ([.setsSessionVariable, .setsCharset, .readsUserVariable], "EXECUTE IMMEDIATE 'SET @@session.character_set_client := @x'"),
+        (
+            [.setsSessionVariable, .setsCharset, .readsUserVariable],
+            "EXECUTE IMMEDIATE 'SET @@session.character_set_client := @x'"
+        ),
         ([.setsSessionVariable, .readsUserVariable], "SET character_set_results = @x, collation_connection = @y"),
         (.setsSessionVariable, "SET CHARSET utf8mb4"),
         (.setsSessionVariable, "SET ROLE r"),
@@ -127,11 +130,13 @@ struct FactsTests {
             #expect(sorted(plain).classification?.isPlainRead == true, "\(plain)")
         }
         for other in [
-            "SELECT @a", "SELECT @a := 1", "SELECT LAST_INSERT_ID()", "SELECT FOUND_ROWS()", "SELECT SQL_CALC_FOUND_ROWS * FROM t", "SHOW WARNINGS",
-            "SELECT GET_LOCK('a', 1)", "SELECT * FROM t FOR UPDATE", "SELECT NEXTVAL(s)", "SELECT LASTVAL(s)", "SELECT PREVIOUS VALUE FOR s",
+            "SELECT @a", "SELECT @a := 1", "SELECT LAST_INSERT_ID()", "SELECT FOUND_ROWS()",
+            "SELECT SQL_CALC_FOUND_ROWS * FROM t", "SHOW WARNINGS", "SELECT GET_LOCK('a', 1)",
+            "SELECT * FROM t FOR UPDATE", "SELECT NEXTVAL(s)", "SELECT LASTVAL(s)", "SELECT PREVIOUS VALUE FOR s",
             "SELECT @@last_gtid", "INSERT INTO t VALUES (1)", "USE d", "SET @a = 1", "COMMIT",
-            "SELECT 1; SELECT 2", "SET STATEMENT max_statement_time = 1 FOR SELECT 1", "SELECT 1 INTO @a", "SELECT f(1)", "SELECT d.f(1)",
-            "SELECT d.upper(1)", "SELECT d . count(1)", "SELECT `upper`(1)", "SELECT SLEEP(1)",
+            "SELECT 1; SELECT 2", "SET STATEMENT max_statement_time = 1 FOR SELECT 1", "SELECT 1 INTO @a",
+            "SELECT f(1)", "SELECT d.f(1)", "SELECT d.upper(1)", "SELECT d . count(1)", "SELECT `upper`(1)",
+            "SELECT SLEEP(1)",
             "SELECT BENCHMARK(9, 1)", "SELECT a FROM t WHERE f(a)",
         ] { #expect(sorted(other).classification?.isPlainRead != true, "\(other)") }
     }
@@ -187,7 +192,9 @@ struct FactsTests {
     ]
 
     @Test func `a statement's verb tells what it does to the transaction`() {
-        for (verb, statement) in Self.transactions { #expect(sorted(statement).classification?.transactionVerb == verb, "\(statement)") }
+        for (verb, statement) in Self.transactions {
+            #expect(sorted(statement).classification?.transactionVerb == verb, "\(statement)")
+        }
     }
 
     @Test func `USE names its database without quotes`() {

@@ -16,7 +16,9 @@ private struct Seeded: RandomNumberGenerator {
 }
 
 struct FuzzTests {
-    private static let blanks = [" ", "\t", "\n", "\r\n", "\u{0B}", "\u{0C}", "/**/", "/* x */", "-- x\n", "--\t\n", "# x\n", "/*x;'\"*/"]
+    private static let blanks = [
+        " ", "\t", "\n", "\r\n", "\u{0B}", "\u{0C}", "/**/", "/* x */", "-- x\n", "--\t\n", "# x\n", "/*x;'\"*/",
+    ]
 
     /// The blanks outside quotes and comments.
     private func openBlanks(_ text: [UInt8]) -> [Int] {
@@ -45,19 +47,29 @@ struct FuzzTests {
         let place = places.randomElement(using: &random)
         switch Int.random(in: 0..<6, using: &random) {
         case 0:
-            if let place { text.replaceSubrange(place...place, with: Array((Self.blanks.randomElement(using: &random) ?? " ").utf8)) }
+            if let place {
+                text.replaceSubrange(
+                    place...place,
+                    with: Array((Self.blanks.randomElement(using: &random) ?? " ").utf8)
+                )
+            }
         case 1:
             text = Array((Self.blanks.randomElement(using: &random) ?? " ").utf8) + text
         case 2 where !statement.contains("/*M"):
             text = text.map { ((0x41...0x5A).contains($0 & 0xDF)) && Bool.random(using: &random) ? $0 ^ 0x20 : $0 }
         case 3:
-            let head = ["/*!", "/*!40101 ", "/*M!", "/*M!100100 ", "/*!99999 ", "/*!101100 "].randomElement(using: &random) ?? "/*!"
-            guard let place, let end = text[(place + 1)...].firstIndex(where: { !(0x30...0x7A).contains($0) }), text[end] != 0x2E
+            let head =
+                ["/*!", "/*!40101 ", "/*M!", "/*M!100100 ", "/*!99999 ", "/*!101100 "].randomElement(using: &random)
+                ?? "/*!"
+            guard let place, let end = text[(place + 1)...].firstIndex(where: { !(0x30...0x7A).contains($0) }),
+                text[end] != 0x2E
             else { break }
             text.insert(contentsOf: Array("*/".utf8), at: end)
             text.insert(contentsOf: Array(head.utf8), at: place + 1)
         case 4:
-            text += Array([";", " ;", ";;\n", " -- x", " # x", " /* x */"].randomElement(using: &random)?.utf8 ?? "".utf8)
+            text += Array(
+                [";", " ;", ";;\n", " -- x", " # x", " /* x */"].randomElement(using: &random)?.utf8 ?? "".utf8
+            )
         default:
             let strays: [UInt8] = [0x27, 0x22, 0x60, 0x5C, 0x00, 0xFF, 0x28, 0x29, 0x3B]
             if let place { text.insert(strays.randomElement(using: &random) ?? 0, at: place) }
@@ -88,13 +100,18 @@ struct FuzzTests {
         var random = Seeded(state: 7)
         let pieces = Corpus.groups.flatMap(\.statements).map { Array($0.utf8) }
         for round in 0..<20_000 {
-            var text = (0..<Int.random(in: 0..<40, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random) }
-            if round % 2 == 0, let piece = pieces.randomElement(using: &random), let other = pieces.randomElement(using: &random) {
+            var text = (0..<Int.random(in: 0..<40, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random)
+            }
+            if round % 2 == 0, let piece = pieces.randomElement(using: &random),
+                let other = pieces.randomElement(using: &random)
+            {
                 text =
                     piece.prefix(Int.random(in: 0...piece.count, using: &random)) + text.prefix(3)
                     + other.suffix(Int.random(in: 0...other.count, using: &random))
             }
-            let mode = LexicalMode(sqlMode: ["", "ANSI_QUOTES", "NO_BACKSLASH_ESCAPES", "ORACLE"].randomElement(using: &random) ?? "")
+            let mode = LexicalMode(
+                sqlMode: ["", "ANSI_QUOTES", "NO_BACKSLASH_ESCAPES", "ORACLE"].randomElement(using: &random) ?? ""
+            )
             let result = sorted(text, mode: mode)
             for role in Role.allCases { _ = verdict(result, role) }
         }
@@ -114,7 +131,10 @@ struct FuzzTests {
             let durations = (0..<3).map { _ in clock.measure { _ = sorted(bytes) } }
             return (durations.min() ?? .zero) / .seconds(1)
         }
-        for unit in ["(1, 'a'), ", "/* x */ ", "@a, ", "`a`.`b`, ", "((", "-- x\n", "'a' ", "CASE ", "; EXECUTE p", "; SET @x = 1"] {
+        for unit in [
+            "(1, 'a'), ", "/* x */ ", "@a, ", "`a`.`b`, ", "((", "-- x\n", "'a' ", "CASE ", "; EXECUTE p",
+            "; SET @x = 1",
+        ] {
             let short = seconds("INSERT INTO t VALUES " + String(repeating: unit, count: 5_000))
             let long = seconds("INSERT INTO t VALUES " + String(repeating: unit, count: 50_000))
             #expect(long < short * 60 + 0.05, "\(unit)")

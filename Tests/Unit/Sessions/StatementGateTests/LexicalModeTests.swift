@@ -20,7 +20,9 @@ struct LexicalModeTests {
         let ansi = LexicalMode(sqlMode: "ANSI_QUOTES")
         #expect(sorted(#"SELECT "a\"; DROP TABLE t; -- ""#, mode: ansi).classification?.statementCount == 2)
         #expect(sorted(#"SELECT "a\"; DROP TABLE t; -- ""#).classification?.statementCount == 1)
-        #expect(sorted(#"SELECT "load_file"('/etc/passwd')"#, mode: ansi).classification?.statementClass == .serverFiles)
+        #expect(
+            sorted(#"SELECT "load_file"('/etc/passwd')"#, mode: ansi).classification?.statementClass == .serverFiles
+        )
         #expect(sorted(#"SELECT "load_file"('/etc/passwd')"#).classification?.statementClass == .read)
         #expect(sorted(#"SET "sql_log_bin" = 0"#, mode: ansi).classification?.statementClass == .breaksReplication)
         #expect(sorted(#"EXECUTE IMMEDIATE "DROP TABLE t""#, mode: ansi).classification?.statementClass == .opaque)

@@ -3,8 +3,14 @@ import Testing
 
 struct LoggedStatementTests {
     @Test(arguments: [
-        ("CREATE OR REPLACE ALGORITHM=UNDEFINED DEFINER=`a`@`%` SQL SECURITY DEFINER VIEW `x`.`v` AS SELECT 'secret'", "CREATE OR REPLACE VIEW x.v"),
-        ("ALTER TABLE t ADD c INT DEFAULT 42", "ALTER TABLE d.t"), ("SET STATEMENT max_statement_time=1 FOR DROP TABLE t", "DROP TABLE d.t"),
+        (
+            """
+            CREATE OR REPLACE ALGORITHM=UNDEFINED DEFINER=`a`@`%` SQL SECURITY DEFINER VIEW `x`.`v` AS SELECT 'secret'
+            """,
+            "CREATE OR REPLACE VIEW x.v"
+        ),
+        ("ALTER TABLE t ADD c INT DEFAULT 42", "ALTER TABLE d.t"),
+        ("SET STATEMENT max_statement_time=1 FOR DROP TABLE t", "DROP TABLE d.t"),
         ("CREATE DATABASE shop", "CREATE DATABASE shop"), ("CREATE USER a IDENTIFIED BY 'secret'", "CREATE USER"),
         ("INSERT INTO t VALUES ('secret')", "INSERT INTO"),
     ])

@@ -117,13 +117,18 @@ struct OracleTests {
     @Test func `PL/SQL is sorted by all that is in it`() {
         for (statementClass, lines) in Self.table {
             for line in lines.split(separator: "\n") {
-                #expect(sorted(String(line), mode: Self.oracle).classification?.statementClass == statementClass, "\(line)")
+                #expect(
+                    sorted(String(line), mode: Self.oracle).classification?.statementClass == statementClass,
+                    "\(line)"
+                )
             }
         }
     }
 
     @Test func `a slave refuses in Oracle's mode what it refuses otherwise`() {
-        let refused: [StatementClass: RefusalCode] = [.drop: .drop, .breaksReplication: .nodeOwned, .opaque: .dynamic, .serverFiles: .files]
+        let refused: [StatementClass: RefusalCode] = [
+            .drop: .drop, .breaksReplication: .nodeOwned, .opaque: .dynamic, .serverFiles: .files,
+        ]
         for (statementClass, lines) in Self.table {
             guard let code = refused[statementClass] else { continue }
             for line in lines.split(separator: "\n") {
@@ -134,13 +139,17 @@ struct OracleTests {
 
     @Test func `what is no PL/SQL is refused`() {
         for text in [
-            "BEGIN", "BEGIN WORK", "x", "p(1)", "<<a>> BEGIN NULL; END", "@x := 5", "BEGIN NULL END", "BEGIN 1; END", "BEGIN a b; END",
-            "CREATE PROCEDURE p() SELECT 1", "CREATE PACKAGE g AS DROP TABLE t; END", "CREATE PACKAGE BODY g AS PROCEDURE p AS DROP TABLE t; END",
-            "BEGIN FOR i IN 1..2 DO NULL; END FOR; END", ":NEW.a := 1",
+            "BEGIN", "BEGIN WORK", "x", "p(1)", "<<a>> BEGIN NULL; END", "@x := 5", "BEGIN NULL END", "BEGIN 1; END",
+            "BEGIN a b; END", "CREATE PROCEDURE p() SELECT 1", "CREATE PACKAGE g AS DROP TABLE t; END",
+            "CREATE PACKAGE BODY g AS PROCEDURE p AS DROP TABLE t; END", "BEGIN FOR i IN 1..2 DO NULL; END FOR; END",
+            ":NEW.a := 1",
         ] {
             #expect(sorted(text, mode: Self.oracle).reason != nil, "\(text)")
         }
-        #expect(sorted("CREATE PACKAGE g AS PROCEDURE p; END").reason == .unexpectedWord, "MariaDB has packages in this mode alone")
+        #expect(
+            sorted("CREATE PACKAGE g AS PROCEDURE p; END").reason == .unexpectedWord,
+            "MariaDB has packages in this mode alone"
+        )
         #expect(sorted("BEGIN NULL; END").reason == .unexpectedWord)
     }
 
@@ -154,7 +163,8 @@ struct OracleTests {
         for text in own { #expect(sorted(text).classification?.statementClass == .tableDefinition, "\(text)") }
         #expect(sorted("BEGIN NOT ATOMIC DECLARE x INT; SET x = 1; SELECT x; END").classification?.sessionFacts == [])
         let servers = [
-            "CREATE PROCEDURE p(IN a INT) SET server_id = 5", "CREATE PROCEDURE p(IN server_id INT) SET SESSION server_id = 5",
+            "CREATE PROCEDURE p(IN a INT) SET server_id = 5",
+            "CREATE PROCEDURE p(IN server_id INT) SET SESSION server_id = 5",
             "CREATE PROCEDURE p(IN server_id INT) SET @@server_id = 5",
             "CREATE PROCEDURE p() BEGIN DECLARE sql_log_bin CONDITION FOR 1; SET sql_log_bin = 0; END",
             "CREATE PROCEDURE p() BEGIN BEGIN DECLARE sql_log_bin INT; END; SET sql_log_bin = 0; END",
@@ -166,19 +176,39 @@ struct OracleTests {
 
     @Test func `a sql_mode that a text sets holds for the dynamic SQL and the bodies in it`() {
         let quoted = #""DROP TABLE t""#
-        #expect(sorted("SET STATEMENT sql_mode='ANSI_QUOTES' FOR SELECT \(quoted)").classification?.statementClass == .read)
-        #expect(sorted("SET STATEMENT sql_mode='ORACLE' FOR EXECUTE IMMEDIATE 'BEGIN DROP TABLE t; END'").classification?.statementClass == .drop)
-        #expect(sorted("SET STATEMENT sql_mode='' FOR EXECUTE IMMEDIATE 'BEGIN DROP TABLE t; END'").reason == .unexpectedWord)
-        #expect(sorted("SET STATEMENT sql_mode=@x FOR EXECUTE IMMEDIATE 'SELECT 1'").classification?.statementClass == .opaque)
+        #expect(
+            sorted("SET STATEMENT sql_mode='ANSI_QUOTES' FOR SELECT \(quoted)").classification?.statementClass == .read
+        )
+        #expect(
+            sorted("SET STATEMENT sql_mode='ORACLE' FOR EXECUTE IMMEDIATE 'BEGIN DROP TABLE t; END'").classification?
+                .statementClass == .drop
+        )
+        #expect(
+            sorted("SET STATEMENT sql_mode='' FOR EXECUTE IMMEDIATE 'BEGIN DROP TABLE t; END'").reason
+                == .unexpectedWord
+        )
+        #expect(
+            sorted("SET STATEMENT sql_mode=@x FOR EXECUTE IMMEDIATE 'SELECT 1'").classification?.statementClass
+                == .opaque
+        )
         #expect(sorted("SET STATEMENT sql_mode=@x FOR SELECT 1").classification?.statementClass == .read)
         // The server stores this body, and can't read it again.
         #expect(sorted("SET STATEMENT sql_mode='ORACLE' FOR CREATE PROCEDURE p() SELECT 1").reason == .unexpectedWord)
-        let hidden = #"SET STATEMENT sql_mode='NO_BACKSLASH_ESCAPES' FOR CREATE PROCEDURE p() BEGIN SELECT '\'; DROP TABLE t; -- '; END"#
+        let hidden =
+            #"SET STATEMENT sql_mode='NO_BACKSLASH_ESCAPES' FOR CREATE PROCEDURE p() BEGIN SELECT '\'; DROP TABLE t; -- '; END"#
         #expect(sorted(hidden).classification?.classes.contains(.drop) != false)
-        #expect(sorted("CREATE PROCEDURE p() BEGIN SET sql_mode='ANSI_QUOTES'; SELECT 1; END").classification?.statementClass == .tableDefinition)
-        #expect(sorted("CREATE PROCEDURE p() BEGIN SET sql_mode=@x; EXECUTE IMMEDIATE 'SELECT 1'; END").classification?.statementClass == .opaque)
         #expect(
-            sorted("CREATE PROCEDURE p(x TEXT) BEGIN SET sql_mode=x; EXECUTE IMMEDIATE 'SELECT 1'; END").classification?.statementClass == .opaque)
+            sorted("CREATE PROCEDURE p() BEGIN SET sql_mode='ANSI_QUOTES'; SELECT 1; END").classification?
+                .statementClass == .tableDefinition
+        )
+        #expect(
+            sorted("CREATE PROCEDURE p() BEGIN SET sql_mode=@x; EXECUTE IMMEDIATE 'SELECT 1'; END").classification?
+                .statementClass == .opaque
+        )
+        #expect(
+            sorted("CREATE PROCEDURE p(x TEXT) BEGIN SET sql_mode=x; EXECUTE IMMEDIATE 'SELECT 1'; END").classification?
+                .statementClass == .opaque
+        )
         #expect(sorted("BEGIN NOT ATOMIC SET sql_mode='ANSI'; END; SELECT 1").classification?.statementCount == 2)
     }
 }

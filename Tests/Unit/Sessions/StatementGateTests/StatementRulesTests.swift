@@ -3,12 +3,17 @@ import StatementGate
 import Testing
 
 struct StatementRulesTests {
-    private static let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../../Docs/StatementRules.md").standardized
+    private static let file = URL(filePath: #filePath).deletingLastPathComponent().appending(
+        path: "../../../../Docs/StatementRules.md"
+    ).standardized
 
     @Test func `the manual page matches the rules`() throws {
         let markdown = statementRulesMarkdown()
         if ProcessInfo.processInfo.environment["DDBNODE_WRITE_DOCS"] == "1" {
-            try FileManager.default.createDirectory(at: Self.file.deletingLastPathComponent(), withIntermediateDirectories: true)
+            try FileManager.default.createDirectory(
+                at: Self.file.deletingLastPathComponent(),
+                withIntermediateDirectories: true
+            )
             try Data(markdown.utf8).write(to: Self.file)
         }
         let written = try String(decoding: Data(contentsOf: Self.file), as: UTF8.self)

@@ -8,7 +8,9 @@ import Testing
 
 struct ArchiveTests {
     @Test(arguments: [false, true])
-    func `compaction lets a restore read a long log with few requests, also where nothing can be deleted`(isLocked: Bool) throws {
+    func `compaction lets a restore read a long log with few requests, also where nothing can be deleted`(
+        isLocked: Bool
+    ) throws {
         let archive = try TestArchive()
         archive.store.behaviour.withLock { $0.refusesDeletions = isLocked }
         try archive.write(through: 1100)
@@ -19,7 +21,10 @@ struct ArchiveTests {
         var reader = ArchiveReader(history, after: TestArchive.position(7))
         _ = try reader.read { _ in true }
         #expect(reader.position.sequence == 1100 && archive.store.behaviour.withLock { $0.requestCount } <= 20)
-        #expect(try archive.sequences(after: 7) == Array(8...1100) && archive.store.behaviour.withLock { $0.overwritten }.isEmpty)
+        #expect(
+            try archive.sequences(after: 7) == Array(8...1100)
+                && archive.store.behaviour.withLock { $0.overwritten }.isEmpty
+        )
     }
 
     @Test func `a reader continues after compaction has deleted what it had listed`() throws {
@@ -56,7 +61,13 @@ struct ArchiveTests {
             // The second master archives three transactions of the first.
             for number in 1...40 {
                 let server: UInt32 = epoch == 2 && number > 3 ? 257 : 1
-                try writer.append(TestArchive.transaction(writer.history.end.sequence + 1, server: server, at: number == 5 ? .max : 1000))
+                try writer.append(
+                    TestArchive.transaction(
+                        writer.history.end.sequence + 1,
+                        server: server,
+                        at: number == 5 ? .max : 1000
+                    )
+                )
                 try writer.flush(currentAt: nil)
             }
         }
@@ -96,8 +107,11 @@ struct ArchiveTests {
         archive.store.objects.withLock { objects in
             for name in Array(objects.keys) {
                 let words = name.split(separator: "/")
-                for count in 1..<words.count { objects[words.prefix(count).joined(separator: "/") + "/Thumbs.db"] = [1] }
-                objects[name.replacing(".zst", with: " (copy).zst")] = objects[name.replacing(".zst", with: " (copy).zst")] ?? [1]
+                for count in 1..<words.count {
+                    objects[words.prefix(count).joined(separator: "/") + "/Thumbs.db"] = [1]
+                }
+                objects[name.replacing(".zst", with: " (copy).zst")] =
+                    objects[name.replacing(".zst", with: " (copy).zst")] ?? [1]
             }
         }
         #expect(try RestorePlan(archive.repository, .init(.latest)) { _ in }.history.end.sequence == 3)
@@ -144,15 +158,21 @@ struct ArchiveTests {
         archive.store.objects.withLock { $0 = $0.filter { !$0.key.contains("/marks/") } }
         try history.mark(Moment(seconds: 90))
         try archive.addBase(at: 0, time: 100)
-        #expect(throws: OperationFailure.self) { try RestorePlan(archive.repository, .init(.time(Moment(seconds: 100)))) { _ in } }
+        #expect(throws: OperationFailure.self) {
+            try RestorePlan(archive.repository, .init(.time(Moment(seconds: 100)))) { _ in }
+        }
     }
 
     @Test func `an idle master writes a mark soon after the last write, and then one a minute`() {
         var (schedule, last, times) = (MarkSchedule(), 0, [Int]())
         for second in 1...86_400
         where schedule.isDue(
-            at: Moment(seconds: second), lastMark: Moment(seconds: last), hasWritten: second <= 100, isAwaited: false, format: .second)
-        {
+            at: Moment(seconds: second),
+            lastMark: Moment(seconds: last),
+            hasWritten: second <= 100,
+            isAwaited: false,
+            format: .second
+        ) {
             last = second
             times.append(second)
         }
@@ -202,7 +222,9 @@ struct ArchiveTests {
         try Housekeeper().compact(archive.history())
         let history = try archive.history()
         let found = try history.bases()
-        #expect(bases.filter { $0.time > cutoff }.allSatisfy { base in found.contains { $0.time.seconds == base.time } })
+        #expect(
+            bases.filter { $0.time > cutoff }.allSatisfy { base in found.contains { $0.time.seconds == base.time } }
+        )
         // Some base backup must reach the cutoff, unless none was old enough.
         let oldest = try #require(found.last { $0.time.seconds <= cutoff } ?? found.first)
         #expect(oldest.time.seconds <= max(cutoff, bases[0].time))

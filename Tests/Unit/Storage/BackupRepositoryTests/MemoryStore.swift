@@ -44,7 +44,9 @@ final class MemoryStore: ObjectStore {
     }
 
     func get(_ name: String) throws(OperationFailure) -> [UInt8]? {
-        try request { isFaulty() || behaviour.withLock { $0.hidden.contains(name) } ? nil : objects.withLock { $0[name] } }
+        try request {
+            isFaulty() || behaviour.withLock { $0.hidden.contains(name) } ? nil : objects.withLock { $0[name] }
+        }
     }
 
     func remove(_ name: String) throws(OperationFailure) {
@@ -52,7 +54,8 @@ final class MemoryStore: ObjectStore {
         try request { objects.withLock { $0[name] = nil } }
     }
 
-    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage {
+    func list(_ directory: String, after name: String, continuing token: String?) throws(OperationFailure) -> ObjectPage
+    {
         try request {
             let prefix = directory + "/"
             let entries = objects.withLock { $0.keys.filter { $0.hasPrefix(prefix) } }.map {
@@ -61,7 +64,8 @@ final class MemoryStore: ObjectStore {
             let all = Set(entries).filter { $0 > token ?? name }.sorted()
             let page = Array(all.prefix(50))
             guard isFaulty() else { return ObjectPage(names: page, next: all.count > page.count ? page.last : nil) }
-            return behaviour.withLock { state in ObjectPage(names: page.filter { _ in Bool.random(using: &state.dice) }) }
+            return behaviour.withLock { state in ObjectPage(names: page.filter { _ in Bool.random(using: &state.dice) })
+            }
         }
     }
 }

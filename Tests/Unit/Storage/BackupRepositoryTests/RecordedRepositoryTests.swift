@@ -7,7 +7,12 @@ import Testing
 struct RecordedRepositoryTests {
     private func open(_ name: String) throws -> (plan: RestorePlan, gtids: [String]) {
         let root = TestArchive.goldenDirectory + "/" + name
-        let repository = try Repository(DirectoryStore(root: root), location: root, key: TestArchive.goldenKey, founder: nil)
+        let repository = try Repository(
+            DirectoryStore(root: root),
+            location: root,
+            key: TestArchive.goldenKey,
+            founder: nil
+        )
         let plan = try RestorePlan(repository, .init(.latest)) { _ in }
         var (reader, read) = (ArchiveReader(plan.history, after: plan.base.position), [String]())
         _ = try reader.read { item throws(OperationFailure) in
@@ -31,8 +36,13 @@ struct RecordedRepositoryTests {
         #expect(
             [plan.base.position.description, plan.base.time.text, plan.base.environment.series?.description] == [
                 "0-1-4", "2026-12-29T12:20:58Z", "10.11",
-            ])
-        #expect([plan.history.endTime.text, plan.history.lastDrill()?.text] == ["2026-12-29T12:21:42Z", "2026-12-29T12:21:00Z"])
+            ]
+        )
+        #expect(
+            [plan.history.endTime.text, plan.history.lastDrill()?.text] == [
+                "2026-12-29T12:21:42Z", "2026-12-29T12:21:00Z",
+            ]
+        )
         #expect(read == (5...40).map { "0-1-\($0)" })
     }
 }

@@ -20,7 +20,9 @@ struct RetentionTests {
     }
 
     @Test(arguments: [Repository.Format.first, .second])
-    func `retention keeps the newest base backup before the cutoff, and the log after it`(format: Repository.Format) throws {
+    func `retention keeps the newest base backup before the cutoff, and the log after it`(format: Repository.Format)
+        throws
+    {
         let archive = try archive(format: format)
         try archive.expire(before: 299)
         #expect(try archive.history().bases().map(\.time.seconds) == [200, 300, 400])
@@ -33,7 +35,9 @@ struct RetentionTests {
     func `a manifest that seems absent makes nothing expire`(time: Int) throws {
         let archive = try archive()
         let before = archive.store.names
-        archive.store.behaviour.withLock { $0.hidden = ["cluster-ddb/\(TestArchive.id)/base/\(TestArchive.baseName(at: time))/manifest"] }
+        archive.store.behaviour.withLock {
+            $0.hidden = ["cluster-ddb/\(TestArchive.id)/base/\(TestArchive.baseName(at: time))/manifest"]
+        }
         try archive.expire(before: 99)
         #expect(Set(before).subtracting(archive.store.names).allSatisfy { $0.contains("/marks/") })
     }
@@ -41,7 +45,9 @@ struct RetentionTests {
     @Test(arguments: [nil, [1, 2, 3]] as [[UInt8]?])
     func `nothing is deleted for the sake of a base backup that cannot be read`(part: [UInt8]?) throws {
         let archive = try archive()
-        archive.store.objects.withLock { $0["cluster-ddb/\(TestArchive.id)/base/\(TestArchive.baseName(at: 300))/00000000.zst"] = part }
+        archive.store.objects.withLock {
+            $0["cluster-ddb/\(TestArchive.id)/base/\(TestArchive.baseName(at: 300))/00000000.zst"] = part
+        }
         #expect(throws: OperationFailure.self) { try archive.expire(before: 350) }
         #expect(try archive.history().bases().count == 4 && archive.sequences(after: 0).count == 40)
     }
@@ -51,7 +57,10 @@ struct RetentionTests {
         let history = try archive.history()
         for isLocked in [true, false] {
             archive.store.behaviour.withLock { $0.refusesDeletions = isLocked }
-            #expect(try (housekeeper.expire(history, bases: history.bases(), before: Moment(seconds: 350)) != nil) == isLocked)
+            #expect(
+                try (housekeeper.expire(history, bases: history.bases(), before: Moment(seconds: 350)) != nil)
+                    == isLocked
+            )
             #expect(try history.bases().count == (isLocked ? 4 : 2))
         }
     }
@@ -76,14 +85,19 @@ struct RetentionTests {
         archive.store.objects.withLock { $0 = $0.filter { !$0.key.contains(original + "/marks/") } }
         try history.mark(Moment(seconds: Moment.now.seconds - 7200))
         try archive.addBase(at: 0, time: 50, history: original)
-        #expect(#expect(throws: OperationFailure.self) { try plan(archive, .latest) }?.description.contains("--history") == true)
+        #expect(
+            #expect(throws: OperationFailure.self) { try plan(archive, .latest) }?.description.contains("--history")
+                == true
+        )
         try archive.expire(before: Moment.now.seconds - 60)
         #expect(archive.count(original + "/base/") == 2)
     }
 
     @Test func `a base backup from a wrong clock neither hides a later one nor expires an earlier one`() throws {
         let archive = try TestArchive()
-        for (sequence, time) in [(10, 200), (20, 9000), (30, 5), (40, 400)] { try archive.addBase(at: UInt64(sequence), time: time) }
+        for (sequence, time) in [(10, 200), (20, 9000), (30, 5), (40, 400)] {
+            try archive.addBase(at: UInt64(sequence), time: time)
+        }
         try archive.expire(before: 100)
         #expect(try archive.history().bases().map(\.position.sequence) == [10, 20, 30, 40])
         #expect(try plan(archive, .latest).base.position.sequence == 40)

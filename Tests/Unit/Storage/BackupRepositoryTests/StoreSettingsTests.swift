@@ -7,12 +7,18 @@ import Testing
 
 struct StoreSettingsTests {
     @Test(arguments: [
-        ("s3://b/p", nil, BackupSettings.Addressing.auto, "https://b.s3.r.amazonaws.com"), ("s3://a.b", nil, .auto, "https://s3.r.amazonaws.com/a.b"),
-        ("s3://b", nil, .path, "https://s3.r.amazonaws.com/b"), ("s3://b", "http://store:9000/", .auto, "http://store:9000/b"),
+        ("s3://b/p", nil, BackupSettings.Addressing.auto, "https://b.s3.r.amazonaws.com"),
+        ("s3://a.b", nil, .auto, "https://s3.r.amazonaws.com/a.b"),
+        ("s3://b", nil, .path, "https://s3.r.amazonaws.com/b"),
+        ("s3://b", "http://store:9000/", .auto, "http://store:9000/b"),
         ("s3://b", "https://store", .virtualHost, "https://b.store"),
     ])
-    func `the bucket is in the host or in the path`(repository: String, endpoint: String?, addressing: BackupSettings.Addressing, url: String) throws
-    {
+    func `the bucket is in the host or in the path`(
+        repository: String,
+        endpoint: String?,
+        addressing: BackupSettings.Addressing,
+        url: String
+    ) throws {
         var settings = BackupSettings()
         (settings.repository, settings.endpoint, settings.addressing) = (repository, endpoint, addressing)
         let address = try S3Address(settings, region: "r")
@@ -21,16 +27,28 @@ struct StoreSettingsTests {
 
     /// No request is sent: this only decides.
     @Test(arguments: [
-        [:], ["HOME": "/home/a"], ["AWS_ACCESS_KEY_ID": "id"], ["AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://example.invalid/keys"],
-        ["AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1.example.invalid/"], ["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "@example.invalid/"],
+        [:], ["HOME": "/home/a"], ["AWS_ACCESS_KEY_ID": "id"],
+        ["AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://example.invalid/keys"],
+        ["AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1.example.invalid/"],
+        ["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "@example.invalid/"],
     ])
     func `an environment that names no allowed source has no credentials`(environment: [String: String]) {
-        #expect(throws: OperationFailure.self) { try CredentialSource(BackupSettings(), region: "r", environment: environment) }
+        #expect(throws: OperationFailure.self) {
+            try CredentialSource(BackupSettings(), region: "r", environment: environment)
+        }
     }
 
     @Test func `a shared file has several profiles`() {
-        let text = "# keys\r\n[default]\r\naws_access_key_id=a\r\n[ backup ]\r\nAWS_ACCESS_KEY_ID = b # new\r\n;aws_access_key_id = c\r\n"
-        #expect(["default", "backup", "other"].map { AWSProfile.section($0, in: text)["aws_access_key_id"] } == ["a", "b", nil])
+        let text =
+            """
+            # keys\r\n[default]\r\naws_access_key_id=a\r\n[ backup ]\r\nAWS_ACCESS_KEY_ID = b # \
+            new\r\n;aws_access_key_id = c\r\n
+            """
+        #expect(
+            ["default", "backup", "other"].map { AWSProfile.section($0, in: text)["aws_access_key_id"] } == [
+                "a", "b", nil,
+            ]
+        )
     }
 
     @Test func `a profile supplies what neither the settings nor the variables give`() throws {

@@ -18,7 +18,12 @@ struct TestArchive {
     static let binlogStart: [UInt8] = {
         var start: [UInt8] = []
         if let history = try? History.all(
-            in: Repository(DirectoryStore(root: goldenDirectory + "/format-1"), location: "", key: goldenKey, founder: nil)
+            in: Repository(
+                DirectoryStore(root: goldenDirectory + "/format-1"),
+                location: "",
+                key: goldenKey,
+                founder: nil
+            )
         ).first {
             var reader = ArchiveReader(history, after: position(2))
             _ = try? reader.read { item in
@@ -35,26 +40,39 @@ struct TestArchive {
     init(format: Repository.Format = .second) throws {
         store.behaviour.withLock { $0.refusesOverwrites = format == .second }
         if format == .first {
-            try store.put(repositoryHeaderName, Fields.encode(["format": format.rawValue, "cluster": "ddb", "id": "id", "key": "none"]))
+            try store.put(
+                repositoryHeaderName,
+                Fields.encode(["format": format.rawValue, "cluster": "ddb", "id": "id", "key": "none"])
+            )
         }
         repository = try Repository(store, location: "memory", key: nil, founder: .init(name: "ddb", id: "id"))
         _ = try History(creating: Self.id, in: repository, after: .start)
     }
 
-    static func position(_ sequence: UInt64) -> Position { Position(sequence == 0 ? nil : GTID(domain: 0, server: 1, sequence: sequence)) }
-
-    static func transaction(_ sequence: UInt64, server: UInt32 = 1, at seconds: UInt32 = 1000) -> [UInt8] {
-        EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: seconds, checksum: Digests.crc32) ?? []
+    static func position(_ sequence: UInt64) -> Position {
+        Position(sequence == 0 ? nil : GTID(domain: 0, server: 1, sequence: sequence))
     }
 
-    static func baseName(at seconds: Int) -> String { Moment(seconds: seconds).text.filter { $0 != "-" && $0 != ":" } + "-0000000b" }
+    static func transaction(_ sequence: UInt64, server: UInt32 = 1, at seconds: UInt32 = 1000) -> [UInt8] {
+        EpochMarker.encodeTransaction(
+            GTID(domain: 0, server: server, sequence: sequence),
+            timestamp: seconds,
+            checksum: Digests.crc32
+        ) ?? []
+    }
+
+    static func baseName(at seconds: Int) -> String {
+        Moment(seconds: seconds).text.filter { $0 != "-" && $0 != ":" } + "-0000000b"
+    }
 
     func history(_ id: String = id) throws(OperationFailure) -> History {
         guard let history = try History(repository, id: id) else { throw OperationFailure("there is no history") }
         return history
     }
 
-    func writer() throws(OperationFailure) -> ArchiveWriter { try ArchiveWriter(try history(), binlogStart: Self.binlogStart) }
+    func writer() throws(OperationFailure) -> ArchiveWriter {
+        try ArchiveWriter(try history(), binlogStart: Self.binlogStart)
+    }
 
     /// Writes a segment for each transaction.
     func write(through last: UInt64) throws {
@@ -72,7 +90,11 @@ struct TestArchive {
         try repository.write(directory + "/00000000.zst", bytes[...])
         try repository.write(
             directory + "/manifest",
-            fields: ["position": "\(Self.position(sequence))", "time": "\(time)", "parts": "1", "digest": Digests.hex(hash.digest())])
+            fields: [
+                "position": "\(Self.position(sequence))", "time": "\(time)", "parts": "1",
+                "digest": Digests.hex(hash.digest()),
+            ]
+        )
     }
 
     func expire(before seconds: Int) throws(OperationFailure) {

@@ -17,30 +17,49 @@ import Testing
     }
 
     private func node(_ number: Int, _ change: (inout NodeContents) -> Void = { _ in }) -> NodeContents {
-        var contents = NodeContents(node: number, registers: [1: 1], ledger: [5: [transfer]], balances: [1: 70, 2: 130])
+        var contents = NodeContents(
+            node: number,
+            registers: [1: 1],
+            ledger: [5: [transfer]],
+            balances: [1: 70, 2: 130]
+        )
         change(&contents)
         return contents
     }
 
-    private func broken(_ nodes: [NodeContents]) -> [Violation] { FinalCheck(history, accounts: 2, initialBalance: 100).violations(nodes) }
+    private func broken(_ nodes: [NodeContents]) -> [Violation] {
+        FinalCheck(history, accounts: 2, initialBalance: 100).violations(nodes)
+    }
 
     /// The kinds and values that are told when two nodes are well and the third is not.
     private func told(_ change: (inout NodeContents) -> Void) -> [String] {
-        broken([node(1), node(2), node(3, change)]).map { violation in violation.value.map { "\(violation.kind) \($0)" } ?? "\(violation.kind)" }
+        broken([node(1), node(2), node(3, change)]).map { violation in
+            violation.value.map { "\(violation.kind) \($0)" } ?? "\(violation.kind)"
+        }
     }
 
-    @Test func `what must be there and what may be missing is well`() { #expect(broken([node(1), node(2), node(3)]).isEmpty) }
+    @Test func `what must be there and what may be missing is well`() {
+        #expect(broken([node(1), node(2), node(3)]).isEmpty)
+    }
 
     @Test func `a restore holds exactly the writes up to its GTID`() throws {
         var history = History()
-        // Values 1 and 2 overlap in time, and have GTIDs in the opposite order. Values 3 and 4 come from drivers, before and after them.
-        for (began, ended, reply) in [(10, 20, "OK gtid=0-1-8"), (11, 19, "OK gtid=0-1-7"), (1, 5, "OK"), (30, 40, "OK")] {
+        // Values 1 and 2 overlap in time, and have GTIDs in the opposite order. Values 3 and 4 come from drivers,
+        // before and after them.
+        for (began, ended, reply) in [
+            (10, 20, "OK gtid=0-1-8"), (11, 19, "OK gtid=0-1-7"), (1, 5, "OK"), (30, 40, "OK"),
+        ] {
             history.ended(history.began(.insert, node: 1, nowMs: began), .acknowledged, reply, nowMs: ended)
         }
         let last = try #require(history[2])
         func wrong(_ values: [Int]) -> [Int?] {
             let contents = [values, [1, 2, 3, 4]].map {
-                NodeContents(node: 1, registers: Dictionary($0.map { ($0, 1) }, uniquingKeysWith: +), ledger: [:], balances: [1: 100])
+                NodeContents(
+                    node: 1,
+                    registers: Dictionary($0.map { ($0, 1) }, uniquingKeysWith: +),
+                    ledger: [:],
+                    balances: [1: 100]
+                )
             }
             let check = FinalCheck(history, accounts: 1, initialBalance: 100)
             return check.violations(restored: contents[0], through: last, final: contents[1]).map(\.value)
@@ -59,7 +78,9 @@ import Testing
     @Test func `an acknowledged write that one node lacks is lost`() {
         #expect(told { $0.registers[1] = nil } == ["lost 1"])
         let explanation = broken([node(1), node(2) { $0.registers[1] = nil }]).map(\.explanation)
-        #expect(explanation == ["node 2 lacks insert 1, acknowledged, asked of node 1, begun at 0 ms, ended at 1 ms: reply"])
+        #expect(
+            explanation == ["node 2 lacks insert 1, acknowledged, asked of node 1, begun at 0 ms, ended at 1 ms: reply"]
+        )
     }
 
     @Test func `an acknowledged transfer that is gone with its money is lost`() {
@@ -67,7 +88,8 @@ import Testing
             told {
                 $0.ledger = [:]
                 $0.balances = [1: 100, 2: 100]
-            } == ["lost 5"])
+            } == ["lost 5"]
+        )
     }
 
     @Test func `a write that is there twice is a duplicate, whatever its outcome`() {
@@ -77,7 +99,8 @@ import Testing
             told {
                 $0.ledger[5] = [transfer, transfer]
                 $0.balances = [1: 40, 2: 160]
-            } == ["duplicate 5"])
+            } == ["duplicate 5"]
+        )
     }
 
     @Test func `a refused write that is there is told`() { #expect(told { $0.registers[2] = 1 } == ["unasked 2"]) }
@@ -89,7 +112,8 @@ import Testing
             told {
                 $0.ledger[5] = [Transfer(from: 1, to: 2, 31)]
                 $0.balances = [1: 69, 2: 131]
-            } == ["unasked 5"])
+            } == ["unasked 5"]
+        )
     }
 
     @Test mutating func `a write that was seen and then gone is told, though its client knew nothing of it`() {
@@ -108,7 +132,10 @@ import Testing
 
     @Test func `a sum or an account that is wrong is told`() {
         #expect(told { $0.balances[2] = 131 } == ["wrongSum", "wrongSum"], "the whole and the account")
-        #expect(told { $0.balances = [1: 71, 2: 129] } == ["wrongSum", "wrongSum"], "the sum is right, two accounts are not")
+        #expect(
+            told { $0.balances = [1: 71, 2: 129] } == ["wrongSum", "wrongSum"],
+            "the sum is right, two accounts are not"
+        )
         #expect(told { $0.balances[2] = nil } == ["wrongSum", "wrongSum"])
     }
 }

@@ -133,15 +133,26 @@ import Testing
     @Test(arguments: [
         ("NOT-MASTER", "the master is at 10.0.0.1:7001", Outcome.refused),
         ("MASTER-UNREACHABLE", "the master can't be reached, so this was not run; reads still work here", .refused),
-        ("NO-QUORUM", "a write must be on 2 nodes and too few are within reach, so this was not run; .nodes tells which", .refused),
-        ("NO-QUORUM", "not on enough nodes after 3000 ms, so whether this write stays is not known yet: .wait 0-1-7 tells when", .unknown),
+        (
+            "NO-QUORUM",
+            "a write must be on 2 nodes and too few are within reach, so this was not run; .nodes tells which", .refused
+        ),
+        (
+            "NO-QUORUM",
+            "not on enough nodes after 3000 ms, so whether this write stays is not known yet: .wait 0-1-7 tells when",
+            .unknown
+        ),
         ("CONNECTION-LOST", "the transaction is gone; this was not run, begin again", .refused),
         ("CONNECTION-LOST", "whether this took effect is not known; look before you send it again", .unknown),
         ("1213", "Deadlock found when trying to get lock", .refused),
         ("1180", "Got error 1 during COMMIT", .unknown),
         ("NEW-WORD", "of a later version", .unknown),
     ])
-    func `an error counts as a refusal only where nothing can have been run`(code: String, message: String, outcome: Outcome) {
+    func `an error counts as a refusal only where nothing can have been run`(
+        code: String,
+        message: String,
+        outcome: Outcome
+    ) {
         #expect(Outcome(code: code, message: message) == outcome)
     }
 }

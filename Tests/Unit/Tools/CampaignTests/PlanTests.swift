@@ -3,7 +3,9 @@ import Testing
 @testable import CampaignCore
 
 @Suite struct PlanTests {
-    private func faults(_ seed: UInt64, _ rounds: Int, _ change: (inout NemesisPlan.Options) -> Void = { _ in }) -> [Fault] {
+    private func faults(_ seed: UInt64, _ rounds: Int, _ change: (inout NemesisPlan.Options) -> Void = { _ in })
+        -> [Fault]
+    {
         var options = NemesisPlan.Options(seed: seed, rounds: rounds)
         change(&options)
         return NemesisPlan(options).faults
@@ -17,7 +19,9 @@ import Testing
     @Test func `more rounds begin as fewer do`() { #expect(Array(faults(7, 100).prefix(64)) == Array(faults(7, 64))) }
 
     @Test func `a deck has every kind, so that none stays out for long`() {
-        for seed in 1...20 as ClosedRange<UInt64> { #expect(Set(faults(seed, NemesisPlan.deckSize).map(\.kind)) == Set(Fault.Kind.allCases)) }
+        for seed in 1...20 as ClosedRange<UInt64> {
+            #expect(Set(faults(seed, NemesisPlan.deckSize).map(\.kind)) == Set(Fault.Kind.allCases))
+        }
     }
 
     @Test func `what is impossible on this machine is left out, and its rounds go to the rest`() {
@@ -37,7 +41,8 @@ import Testing
         for fault in faults(5, 300, { $0.electionTimeoutMs = 2000 }) {
             switch fault.kind {
             case .pause, .freeze, .partition, .partitionIn, .partitionOut, .hangDatabase: #expect(fault.holdMs >= 3000)
-            case .killNode, .killDatabase, .killBoth, .killMajority, .damage, .restartAll, .bulkChange, .blockedDDL, .slowSlaves:
+            case .killNode, .killDatabase, .killBoth, .killMajority, .damage, .restartAll, .bulkChange, .blockedDDL,
+                .slowSlaves:
                 #expect(fault.holdMs <= 6000)
             case .cutLinks, .slowLink, .fullDisk, .clockJump, .founding: #expect(fault.holdMs <= 30_000)
             case .killGateway, .pauseGateway, .partitionGateway: #expect(fault.holdMs <= 14_000)
@@ -49,9 +54,11 @@ import Testing
         let waiting = faults(9, 800).filter(\.lastsUntilFailover)
         #expect(
             Set(waiting.map(\.name)) == [
-                "kill-node/master", "kill-both/master", "pause/master", "freeze/master", "partition/master", "hang-database/master",
-                "full-disk/master", "bulk-change/master", "blocked-ddl/master", "slow-slaves/master",
-            ])
+                "kill-node/master", "kill-both/master", "pause/master", "freeze/master", "partition/master",
+                "hang-database/master", "full-disk/master", "bulk-change/master", "blocked-ddl/master",
+                "slow-slaves/master",
+            ]
+        )
         #expect(faults(9, 400) { $0.failsOver = false }.filter(\.lastsUntilFailover) == [])
         #expect(faults(9, 400).contains { $0.name == "kill-node/master" && !$0.lastsUntilFailover })
     }
@@ -73,7 +80,10 @@ import Testing
     @Test func `the short campaign has one of each main kind`() {
         let names = faults(4, NemesisPlan.shortRounds) { $0.isShort = true }.map(\.name)
         #expect(Set(names).count == NemesisPlan.shortRounds)
-        #expect(names.contains("kill-node/master") && names.contains("hang-database/master") && names.contains("damage/slave"))
+        #expect(
+            names.contains("kill-node/master") && names.contains("hang-database/master")
+                && names.contains("damage/slave")
+        )
     }
 
     @Test func `percentiles are values that occurred`() {
@@ -89,14 +99,17 @@ import Testing
         summary.counts = [.acknowledged: 10, .unknown: 2]
         summary.toFirstWriteMs = [.kill: [1200, 900]]
         #expect(summary.isClean)
-        summary.violations = [Violation(.lost, 3, "on node 1"), Violation(.lost, 3, "on node 2"), Violation(.wrongSum, nil, "")]
+        summary.violations = [
+            Violation(.lost, 3, "on node 1"), Violation(.lost, 3, "on node 2"), Violation(.wrongSum, nil, ""),
+        ]
         let lines = summary.lines.map { $0.split(separator: " ").joined(separator: " ") }
         for line in [
-            "rounds \(NemesisPlan.deckSize)", "kill-node/master 2", "kills of the master 4", "epochs with a master 0", "writes acknowledged 10",
-            "writes refused 0",
+            "rounds \(NemesisPlan.deckSize)", "kill-node/master 2", "kills of the master 4", "epochs with a master 0",
+            "writes acknowledged 10", "writes refused 0",
             "acknowledged writes lost 1",
             "other checks failed 1", "from a kill of the master to the next write p50 900 ms, p99 1200 ms, max 1200 ms",
-            "from a pause or partition of the master to the next write -", "from a hung database or full disk of the master to the next write -",
+            "from a pause or partition of the master to the next write -",
+            "from a hung database or full disk of the master to the next write -",
         ] { #expect(lines.contains(line), "\(line)") }
         #expect(!summary.isClean)
     }

@@ -40,8 +40,10 @@ private func packet(_ payload: [UInt8], sequence: UInt8 = 1) -> [UInt8] {
         let (found, last) = ends(.text, Array(text.utf8), pieces: pieces)
         #expect(
             found == [
-                .ok, .ok, .failed("1146 42S02 Table 'shop.users' doesn't exist"), .failed("1317 70100 Query execution was interrupted"),
-            ])
+                .ok, .ok, .failed("1146 42S02 Table 'shop.users' doesn't exist"),
+                .failed("1317 70100 Query execution was interrupted"),
+            ]
+        )
         #expect(last == "4711")
     }
 
@@ -60,7 +62,8 @@ private func packet(_ payload: [UInt8], sequence: UInt8 = 1) -> [UInt8] {
         let text = Array("ROWS a\n".utf8) + value + Array("\n\\. rows=1\nOK\n".utf8)
         #expect(ends(.text, text, pieces: pieces).ends == [.ok, .ok])
         let end = packet([0xFE, 0, 0, 2, 0])
-        let packets = packet([1]) + packet([3, 100]) + end + packet([0xFD, 0x70, 0x11, 0x01] + value) + end + packet([0, 0, 0])
+        let packets =
+            packet([1]) + packet([3, 100]) + end + packet([0xFD, 0x70, 0x11, 0x01] + value) + end + packet([0, 0, 0])
         #expect(ends(.mariadb, packets, pieces: pieces).ends == [.ok, .ok])
     }
 
@@ -84,7 +87,11 @@ private func packet(_ payload: [UInt8], sequence: UInt8 = 1) -> [UInt8] {
         insert.appendStatement(to: &bytes)
         let text = String(decoding: bytes, as: UTF8.self)
         #expect(
-            text.wholeMatch(of: /INSERT INTO sbtest\.sbtest1 \(id, k, c, pad\) VALUES \(0, \d{1,4}, '[\d-]{119}', '[\d-]{59}'\)/) != nil, "\(text)")
+            text.wholeMatch(
+                of: /INSERT INTO sbtest\.sbtest1 \(id, k, c, pad\) VALUES \(0, \d{1,4}, '[\d-]{119}', '[\d-]{59}'\)/
+            ) != nil,
+            "\(text)"
+        )
         var select = Workload(.pointSelect(rows: 50), table: "t", seed: 3)
         for _ in 0..<1000 {
             bytes = []

@@ -45,7 +45,13 @@ import Testing
 
     @Test func `the table shows medians, ranges and what was wanted`() throws {
         let markdown = ResultTable(try Measurements(text)).markdown
-        #expect(markdown.contains("| `fast` | selects | 1/s | 90.0 [40.0–120] | 100 [50.0–100] | direct | 0.90 [0.80–1.20] | ≥ 0.90 | ok |"))
+        #expect(
+            markdown.contains(
+                """
+                | `fast` | selects | 1/s | 90.0 [40.0–120] | 100 [50.0–100] | direct | 0.90 [0.80–1.20] | ≥ 0.90 | ok |
+                """
+            )
+        )
         #expect(markdown.contains("| `start` | first start | s | 3.50 |  |  |  | ≤ 4.00 | ok |"))
         #expect(markdown.contains("| `fast` | ddbnode | node | 21.5 [20.5–22.5] |"))
         #expect(markdown.contains("| `limits-idle` | many | pass | rss 80 MB |"))
@@ -53,12 +59,17 @@ import Testing
 
     @Test func `the JSON has the same`() throws {
         let json = ResultTable(try Measurements(text)).json
-        #expect(json.contains(#""name":"fast""#) && json.contains(#""ratio":{"median":0.900000,"low":0.800000,"high":1.200000}"#))
+        #expect(
+            json.contains(#""name":"fast""#)
+                && json.contains(#""ratio":{"median":0.900000,"low":0.800000,"high":1.200000}"#)
+        )
         #expect(json.contains(#""other":null,"ratio":null,"verdict":"ok"}"#))
     }
 
     @Test func `a line of another form is refused`() {
-        #expect(throws: Measurements.Unreadable(line: "value\tx\tddbnode\tone\t2")) { try Measurements("value\tx\tddbnode\tone\t2") }
+        #expect(throws: Measurements.Unreadable(line: "value\tx\tddbnode\tone\t2")) {
+            try Measurements("value\tx\tddbnode\tone\t2")
+        }
         #expect(throws: Measurements.Unreadable(line: "what")) { try Measurements("what") }
     }
 
@@ -71,7 +82,10 @@ import Testing
         #expect(report.text == "answered       12\np50_us         1.500\nfirst_failure  a \"b\"\n")
     }
 
-    @Test(arguments: [(0.0, 2, "0.00"), (1.005, 0, "1"), (12.345, 1, "12.3"), (-0.26, 1, "-0.3"), (0.996, 2, "1.00"), (.infinity, 2, "0")])
+    @Test(arguments: [
+        (0.0, 2, "0.00"), (1.005, 0, "1"), (12.345, 1, "12.3"), (-0.26, 1, "-0.3"), (0.996, 2, "1.00"),
+        (.infinity, 2, "0"),
+    ])
     func `decimals are rounded`(number: Double, places: Int, text: String) {
         #expect(decimal(number, places: places) == text)
     }

@@ -9,25 +9,43 @@ import Testing
         #expect(
             read("# comment\ncreate table t1 (\n  a int\n);\ninsert into t1 values (1); select 2;\n") == [
                 "create table t1 (\n  a int\n)", "insert into t1 values (1)", "select 2",
-            ])
+            ]
+        )
     }
 
     @Test func `a delimiter within quotes or a comment ends nothing`() {
-        #expect(read("select 'a;b', \"c;d\", `e;f`;\nselect 1 # one; two\n;\n") == ["select 'a;b', \"c;d\", `e;f`", "select 1 # one; two"])
+        #expect(
+            read("select 'a;b', \"c;d\", `e;f`;\nselect 1 # one; two\n;\n") == [
+                "select 'a;b', \"c;d\", `e;f`", "select 1 # one; two",
+            ]
+        )
         #expect(read("select 'it\\'s; so';") == ["select 'it\\'s; so'"])
     }
 
     @Test func `the delimiter can be changed, both ways of writing it`() {
         #expect(
-            read("delimiter //;\nbegin not atomic select 1; end//\ndelimiter ;//\nselect 2;\n") == ["begin not atomic select 1; end", "select 2"])
-        #expect(read("--delimiter |\nselect 1; select 2|\n--delimiter ;\nselect 3;\n") == ["select 1; select 2", "select 3"])
+            read("delimiter //;\nbegin not atomic select 1; end//\ndelimiter ;//\nselect 2;\n") == [
+                "begin not atomic select 1; end", "select 2",
+            ]
+        )
+        #expect(
+            read("--delimiter |\nselect 1; select 2|\n--delimiter ;\nselect 3;\n") == [
+                "select 1; select 2", "select 3",
+            ]
+        )
     }
 
     @Test func `what the test program does by itself is left out`() {
         #expect(
-            read("--source include/have_innodb.inc\nlet $a= 1;\neval select $a;\n--error ER_DUP_ENTRY\nselect 1;\nselect '$b';\necho done;\n") == [
+            read(
+                """
+                --source include/have_innodb.inc\nlet $a= 1;\neval select $a;\n--error ER_DUP_ENTRY\nselect 1;\nselect \
+                '$b';\necho done;\n
+                """
+            ) == [
                 "select 1"
-            ])
+            ]
+        )
     }
 
     @Test func `statements of other connections and under conditions are left out`() {
@@ -36,7 +54,11 @@ import Testing
     }
 
     @Test func `texts for files and other programs are left out`() {
-        #expect(read("--perl\nselect 1;\nEOF\nselect 2;\n--write_file x.txt END\nselect 3;\nEND\nselect 4;\n") == ["select 2", "select 4"])
+        #expect(
+            read("--perl\nselect 1;\nEOF\nselect 2;\n--write_file x.txt END\nselect 3;\nEND\nselect 4;\n") == [
+                "select 2", "select 4",
+            ]
+        )
     }
 
     @Test func `a statement knows its line`() {
