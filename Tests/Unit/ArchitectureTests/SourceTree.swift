@@ -49,7 +49,11 @@ struct SourceFile {
     var identifiers: Set<Substring> {
         let (quote, blank) = (UInt8(ascii: "\""), UInt8(ascii: " "))
         var found: Set<Substring> = []
+        var isInLiteral = false
         for line in lines where !line.utf8.drop(while: { $0 == blank }).starts(with: "//".utf8) {
+            let hasDelimiter = line.utf8.contains(quote) && line.contains("\"\"\"")
+            if hasDelimiter { isInLiteral.toggle() }
+            if isInLiteral, !hasDelimiter { continue }
             for (index, part) in line.utf8.split(separator: quote, omittingEmptySubsequences: false).enumerated()
             where index.isMultiple(of: 2) {
                 found.formUnion(part.split { isalnum(Int32($0)) == 0 && $0 != UInt8(ascii: "_") }.map(Substring.init))

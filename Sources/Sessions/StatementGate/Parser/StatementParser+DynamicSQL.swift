@@ -112,7 +112,9 @@ extension StatementParser {
                 var statement = try parseStatement(in: text, dynamicSQLMode)
                 let isReading = !statement.sessionFacts.isDisjoint(with: [.readsLastSequenceValue, .readsDiagnostics])
                 statement.dynamicReads = isReading ? EarlierValues(text, statement, mode: dynamicSQLMode) : nil
-                statement.dynamicStatement = DynamicStatement(text, mode: dynamicSQLMode)
+                statement.dynamicStatement = DynamicStatement(
+                    identifiers: SessionFunctions.identifiers(in: text, mode: dynamicSQLMode)
+                )
                 return statement
             }
         }

@@ -6,10 +6,8 @@ package struct DynamicStatement: Sendable, Equatable {
     package let identifiers: Set<String>
 
     /// Returns nil if the names are unknown, or too many.
-    init?(_ sql: [UInt8], mode: LexicalMode) {
-        guard let identifiers = SessionFunctions.identifiers(in: sql, mode: mode),
-            identifiers.count <= Self.identifiersMax
-        else { return nil }
+    init?(identifiers: Set<String>?) {
+        guard let identifiers, identifiers.count <= Self.identifiersMax else { return nil }
         self.identifiers = identifiers
     }
 }
