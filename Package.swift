@@ -142,8 +142,8 @@ let product: [Target] = [
             "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer",
             "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
             "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog",
-            "SessionMachine", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TLS",
-            "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
+            "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO",
+            "TLS", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
         ],
         plugins: ["BuildCommit"]
     ),
@@ -254,8 +254,8 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests",
             "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "Slave", "Snapshots",
-            "SystemIO", "Telemetry",
+            "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "Slave", "SlaveMachine",
+            "Snapshots", "SystemIO", "Telemetry",
         ]
     ),
     module(
@@ -263,7 +263,8 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
             "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "Snapshots", "SystemIO", "Telemetry",
+            "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "SlaveMachine", "Snapshots", "SystemIO",
+            "Telemetry",
         ]
     ),
     module(
@@ -271,7 +272,7 @@ let product: [Target] = [
         [
             "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector",
             "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
-            "SystemIO", "Telemetry",
+            "SlaveMachine", "SystemIO", "Telemetry",
         ]
     ),
     module(
@@ -282,6 +283,7 @@ let product: [Target] = [
         ]
     ),
     pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"]),
+    pure("Sources/Cluster/SlaveMachine", ["ClusterModel", "Consensus", "Replication"], settings: simulated),
     pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
     pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
     pure("Sources/Cluster/Consensus", ["ClusterModel"], settings: simulated),
@@ -347,9 +349,9 @@ let product: [Target] = [
         "Sources/Cluster/Backup",
         [
             "AdminAPI", "BackupMachine", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel",
-            "Consensus", "DataDirectory", "Digests", "EventLoop",
-            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
-            "ReplicationLog", "Restore", "Snapshots", "SystemIO", "Telemetry",
+            "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer",
+            "NodeConfig", "NodeCore", "NodeLogging", "ReplicationLog", "Restore", "SlaveMachine", "Snapshots",
+            "SystemIO", "Telemetry",
         ]
     ),
     module(

@@ -6,6 +6,7 @@ import Dispatch
 import EventLoop
 import MariaDBServer
 import NodeCore
+import SlaveMachine
 import Snapshots
 
 /// One base backup: a snapshot from the first donor that provides one, stored in the repository instead of restored.

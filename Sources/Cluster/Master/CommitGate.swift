@@ -45,7 +45,7 @@ import Telemetry
     /// The end of the binlog when the database started. A quorum must hold the log up to here before clients are
     /// served.
     private var startupBinlogEnd: Position?
-    private var onStartupLogReplicated: (@LoopActor (String?) -> Void)?
+    private var onStartupLogReplicated: (@LoopActor (StepResult) -> Void)?
     /// The positions that are durable here but not yet on a quorum, each with the time its wait began.
     private var pendingCommitTimes: Deque<(position: Position, sinceNs: UInt64)> = []
     private static let pendingCommitTimesMax = 1024
@@ -96,19 +96,18 @@ import Telemetry
 
     // MARK: The database
 
-    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving. `done` receives an
-    /// error message or nil.
-    package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (String?) -> Void) {
-        guard !isClosed else { return done("this node is no longer master") }
+    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving.
+    package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (StepResult) -> Void) {
+        guard !isClosed else { return done(.failure("this node is no longer master")) }
         isDatabaseUp = true
         guard mustGateCommits else {
             fanout.follow(after: binlog)
-            guard context.settings.database.mode == .external else { return done(nil) }
+            guard context.settings.database.mode == .external else { return done(.succeeded) }
             // If an earlier run left semi-sync enabled, nothing would acknowledge the commits.
-            return context.database.setSemiSync(false) { _ in done(nil) }
+            return context.database.setSemiSync(false) { _ in done(.succeeded) }
         }
-        enableSemiSync(after: binlog) { [self] problem in
-            if let problem { return done(problem) }
+        enableSemiSync(after: binlog) { [self] result in
+            guard case .success = result else { return done(result) }
             startupBinlogEnd = binlog
             onStartupLogReplicated = done
             if quorumTracker.watermark < binlog {
@@ -149,13 +148,13 @@ import Telemetry
             """
     }
 
-    private func enableSemiSync(after position: Position, done: @escaping @LoopActor (String?) -> Void) {
+    private func enableSemiSync(after position: Position, done: @escaping @LoopActor (StepResult) -> Void) {
         state = .arming
         context.appliedPosition.quorumLimit = quorumTracker.watermark
         context.database.setSemiSync(true) { [self] result in
             // Commits no longer need to wait, because a node was removed meanwhile. The statement that disables
             // semi-sync is already queued.
-            guard mustGateCommits else { return done(nil) }
+            guard mustGateCommits else { return done(.succeeded) }
             switch result {
             case .success: state = .armed
             case .failure(let error) where !error.lostConnection && context.settings.database.mode == .external:
@@ -165,13 +164,13 @@ import Telemetry
                 )
                 state = .afterCommit("\(error)")
             case .failure(let error):
-                return done("semi-synchronous replication could not be enabled on the database: \(error)")
+                return done(.failure("semi-synchronous replication could not be enabled on the database: \(error)"))
             }
             _ = quorumTracker.masterSynced(to: position)
             let holds = state == .armed
             fanout.delayCommits(after: position, holds: holds) { [weak self] in !holds || self?.state == .armed }
             watermarkMoved()
-            done(nil)
+            done(.succeeded)
         }
     }
 
@@ -180,7 +179,7 @@ import Telemetry
         else { return }
         onStartupLogReplicated = nil
         self.startupBinlogEnd = nil
-        done(nil)
+        done(.succeeded)
     }
 
     // MARK: Quorum configuration
@@ -218,8 +217,8 @@ import Telemetry
         context.database.readPositions { [self] result in
             guard !isClosed, mustGateCommits, isDatabaseUp, state == .open else { return }
             let position = (try? result.get().binlogEnd) ?? context.appliedPosition.value
-            enableSemiSync(after: position) { [self] problem in
-                guard let problem else { return }
+            enableSemiSync(after: position) { [self] enabled in
+                guard let problem = enabled.failure?.description else { return }
                 context.log.error(problem)
                 context.loop.after(milliseconds: 1000) { [self] in
                     state = .open

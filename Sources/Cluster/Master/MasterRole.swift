@@ -182,14 +182,14 @@ import SystemIO
 
     // MARK: ActiveRole
 
-    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
+    package func databaseIsUp(_ done: @escaping @LoopActor (StepResult) -> Void) {
         if let takeover { return takeover.replica.databaseIsUp(done) }
-        do throws(SystemError) { try context.directory.storeWasMaster() } catch { return done("\(error)") }
+        do throws(SystemError) { try context.directory.storeWasMaster() } catch { return done(.failure("\(error)")) }
         context.database.readPositions { [weak self] result in
             guard let self else { return }
             switch result {
             case .success(let found): self.databaseIsUp(at: found.binlogEnd, found.lastByWriter, done)
-            case .failure(let error): done("the database's position could not be read: \(error)")
+            case .failure(let error): done(.failure("the database's position could not be read: \(error)"))
             }
         }
     }
@@ -197,12 +197,12 @@ import SystemIO
     private func databaseIsUp(
         at position: Position,
         _ lastByWriter: [GTID],
-        _ done: @escaping @LoopActor (String?) -> Void
+        _ done: @escaping @LoopActor (StepResult) -> Void
     ) {
         if inheritedLogEnd == nil, let writer = WriterID(epoch: epoch, node: context.id) {
             do throws(SystemError) {
                 try revertGuard.resume(after: position, as: writer, peerLogEnds: peerLogEnds)
-            } catch { return done("\(error)") }
+            } catch { return done(.failure("\(error)")) }
         }
         inheritedLogEnd = inheritedLogEnd ?? position
         logHistory = LogHistory(state: lastByWriter.filter { $0.serverID < WriterID.firstNonMasterServerID })
@@ -214,14 +214,14 @@ import SystemIO
                 self.positionPoll.start()
                 self.commitGate.recordLocallyDurable(position)
                 self.configureGate()
-                self.commitGate.databaseIsUp(binlog: position) { [delegate] problem in
-                    if let problem { return done(problem) }
-                    delegate.transactionIDs.loadClusterUptime { problem in
-                        if problem == nil { delegate.transactionIDs.startMaintenance() }
-                        done(problem)
+                self.commitGate.databaseIsUp(binlog: position) { [delegate] result in
+                    guard case .success = result else { return done(result) }
+                    delegate.transactionIDs.loadClusterUptime { result in
+                        if case .success = result { delegate.transactionIDs.startMaintenance() }
+                        done(result)
                     }
                 }
-            case .failure(let error): done("the database could not be configured as a master: \(error)")
+            case .failure(let error): done(.failure("the database could not be configured as a master: \(error)"))
             }
         }
     }

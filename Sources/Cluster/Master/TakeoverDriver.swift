@@ -9,14 +9,15 @@ import MariaDBConnector
 import NodeCore
 import NodeLogging
 import PeerTransport
-import Replication
+package import Replication
 import ReplicationLog
 package import Slave
+import SlaveMachine
 import SystemIO
 
 /// Drives an elected node's takeover: ships its journal to the slaves, has its database apply the journal, then opens
 /// the database for writes.
-@LoopActor package final class TakeoverDriver {
+@LoopActor package final class TakeoverDriver: ReplicaOwner {
     private unowned let master: MasterRole
     private var machine: Takeover
     private let initialActions: [Takeover.Action]
@@ -57,25 +58,7 @@ import SystemIO
             "elected; taking over",
             ["epoch": "\(machine.epoch)", "log_end": "\(journal.writtenPosition)"]
         )
-        journal.onGrew = { [weak self] in
-            self?.replica.journalGrew()
-            self?.master.journalGrew()
-        }
-        journal.onBecameDurable = { [weak self] in
-            guard let self else { return }
-            self.replica.journalBecameDurable()
-            self.master.commitGate.recordLocallyDurable(self.journal.durablePosition)
-            self.master.inSyncTracker.updateInSyncSet()
-        }
-        journal.onWriteFailed = { [weak self] problem in
-            self?.context.log.error("the journal can't be written", ["error": "\(problem)"])
-            self?.delegate.elections.resign(.databaseFailed)
-        }
-        replica.onDiverged = { [weak self] in self?.failTakeover($0) }
-        replica.onAppliedPositionMoved = { [weak self] in self?.appliedPositionMoved() }
-        replica.onApplyingStarted = { $0(nil) }
-        replica.isTakingOver = true
-        replica.isIrreplaceable = false
+        replica.serve(self, as: .takingOver(isIrreplaceable: false))
         if context.isRelayingLog {
             let elections: ElectionDriver = delegate.elections
             relay = LogRelay(
@@ -104,7 +87,7 @@ import SystemIO
     package var waitsForCrashDoubt: Bool { replica.crashDifference != nil }
 
     /// Lets the takeover go on. The master's `health` then reports the doubt.
-    package func acceptCrashDoubt() { replica.isIrreplaceable = true }
+    package func acceptCrashDoubt() { replica.serve(self, as: .takingOver(isIrreplaceable: true)) }
 
     /// Whether the database has more to apply than the epoch marker, after a time in which a healthy one would have
     /// applied all.
@@ -196,7 +179,26 @@ import SystemIO
         if relay == nil, wantedSeries == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) }
     }
 
-    private func appliedPositionMoved() { perform(machine.databaseApplied(to: context.appliedPosition.value)) }
+    package func prepareDatabase(_ done: @escaping @LoopActor (StepResult) -> Void) { done(.succeeded) }
+    package func applyingStarted(ready: @escaping @LoopActor () -> Void) { ready() }
+    package func databaseDiverged(_ reason: String) { failTakeover(reason) }
+    /// The fitness check notices a failure.
+    package func applierChecked(_ failure: ApplyFailure?) {}
+
+    package func journalChanged(_ change: JournalChange) {
+        switch change {
+        case .grew: master.journalGrew()
+        case .becameDurable:
+            master.commitGate.recordLocallyDurable(journal.durablePosition)
+            master.inSyncTracker.updateInSyncSet()
+        case .failed(let problem):
+            context.log.error("the journal can't be written", ["error": "\(problem)"])
+            delegate.elections.resign(.databaseFailed)
+        case .drained, .wasReset: break
+        }
+    }
+
+    package func appliedPositionMoved() { perform(machine.databaseApplied(to: context.appliedPosition.value)) }
 
     /// - Parameter why: the reason the database does not start, if that is the failure.
     package func databaseFailed(_ why: String? = nil) {
@@ -273,14 +275,16 @@ import SystemIO
         delegate.transactionIDs.loadClusterUptime(nextStep { $0.perform($0.machine.writesEnabled()) })
     }
 
-    /// Returns a callback that fails the takeover if it receives a problem, and otherwise goes on.
-    private func nextStep(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> @LoopActor (String?) -> Void {
-        scope.callback(self) { this, problem in if let problem { this.failTakeover(problem) } else { step(this) } }
+    /// Returns a callback that fails the takeover if it receives a failure, and otherwise goes on.
+    private func nextStep(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> @LoopActor (StepResult) -> Void {
+        scope.callback(self) { this, result in
+            if let failure = result.failure { this.failTakeover("\(failure)") } else { step(this) }
+        }
     }
 
     private func afterQuery(_ step: @escaping @LoopActor (TakeoverDriver) -> Void) -> LocalDatabase.ResultHandler<Void>
     {
-        { [next = nextStep(step)] in if case .failure(let error) = $0 { next("\(error)") } else { next(nil) } }
+        { [next = nextStep(step)] in next($0.asStep) }
     }
 
     private func completeTakeover() {

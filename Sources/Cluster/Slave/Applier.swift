@@ -4,6 +4,7 @@ import LocalDatabase
 import MariaDBConnector
 import NodeLogging
 import Replication
+import SlaveMachine
 
 /// Configures, starts and monitors the slave's database as a replica of the local binlog server.
 @LoopActor final class Applier {
@@ -61,19 +62,11 @@ import Replication
     }
 
     /// The database's positions: what its tables contain, and how much of the master's log its binlog contains.
-    struct Positions {
-        package let slave: Position
-        package let binlog: Position
-        /// Whether the binlog ends with locally written transactions, such as the cleanup that recovery logs for an
-        /// interrupted DDL statement.
-        let hasOwnTail: Bool
-    }
-
     /// - Parameter own: the node IDs whose writes count as local: this node's ID, and the placeholder used before it
     ///   was assigned one.
-    package func readPositions(
+    func readPositions(
         own: Set<NodeID>,
-        _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void
+        _ done: @escaping @LoopActor (Result<ReplicaPositions, DatabaseError>) -> Void
     ) {
         let own = Set(own.map { WriterID.nonMasterServerID($0) })
         database.readPositions { result in
@@ -82,7 +75,7 @@ import Replication
                     let logged = found.lastByWriter.filter { $0.domain == 0 }
                     let foreign = logged.filter { !own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
                     let ours = logged.filter { own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
-                    return Positions(slave: found.appliedAsReplica, binlog: foreign, hasOwnTail: foreign < ours)
+                    return ReplicaPositions(slave: found.appliedAsReplica, binlog: foreign, hasOwnTail: foreign < ours)
                 }
             )
         }
@@ -97,7 +90,7 @@ import Replication
         login: LocalBinlogServer.Login,
         repaired: Position?,
         doubtfulAfter: Position?,
-        done: @escaping @LoopActor (String?) -> Void
+        done: @escaping @LoopActor (StepResult) -> Void
     ) {
         isDatabaseUp = true
         self.inDoubtDDLAfter = doubtfulAfter
@@ -109,8 +102,8 @@ import Replication
             case .success:
                 self.state = .running
                 self.scheduleThreadCheck()
-                done(nil)
-            case .failure(let error): done("the database could not be made a replica: \(error)")
+                done(.succeeded)
+            case .failure(let error): done(.failure("the database could not be made a replica: \(error)"))
             }
         }
     }
@@ -123,12 +116,10 @@ import Replication
     }
 
     /// Stops the replica threads until `resume`. With `aborts`, the current transaction is rolled back at once.
-    func suspend(aborts: Bool = false, _ done: @escaping @LoopActor (String?) -> Void) {
+    func suspend(aborts: Bool = false, _ done: @escaping @LoopActor (StepResult) -> Void) {
         isSuspended = true
         suspensionCount = suspensionCount + 1
-        let stopped: LocalDatabase.ResultHandler<Void> = {
-            if case .failure(let error) = $0 { done("\(error)") } else { done(nil) }
-        }
+        let stopped: LocalDatabase.ResultHandler<Void> = { done($0.asStep) }
         if aborts { database.replica.abortThreads(done: stopped) } else { database.replica.stopThreads(done: stopped) }
     }
 

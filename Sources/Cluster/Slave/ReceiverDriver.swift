@@ -124,7 +124,7 @@ import Telemetry
             if common == stated {
                 try context.directory.store(SentLimits())
             } else {
-                slave.replica.hasForkedJournal = true
+                slave.replica.journalForked()
                 try CutOffAlarm(context).raise(after: common, why: "this node has issued their positions a second time")
             }
         } catch {
@@ -135,7 +135,7 @@ import Telemetry
         case .diverged(let common, let applied):
             let why = "this node has applied \(applied), and its log diverges from the master's after \(common)"
             // Transactions that only this node has were never acknowledged, or were discarded in a failover.
-            if context.hasAutomaticFailover || Epoch.first < epoch { slave.rebuildDivergedDatabase(why) }
+            if context.hasAutomaticFailover || Epoch.first < epoch { slave.databaseDiverged(why) }
             return reportNeedsSnapshot(why)
         case .cut(let position):
             let path = "\(context.directory.path)/cut-off/after-\(position).binlog"
@@ -162,7 +162,7 @@ import Telemetry
                 case .failure(let problem):
                     guard case .positionNotInJournal = problem else { return self.journalFailed(problem) }
                     let why = "its journal can't be cut after \(position): \(problem)"
-                    if self.context.hasAutomaticFailover { self.slave.rebuildDivergedDatabase(why) }
+                    if self.context.hasAutomaticFailover { self.slave.databaseDiverged(why) }
                     self.reportNeedsSnapshot(why)
                 }
             }
@@ -205,7 +205,7 @@ import Telemetry
         link.state = .gone(why)
         // This former master's database is waiting to learn whether its last writes survived. The new master cannot
         // tell, so rebuild.
-        if slave.replica.isAwaitingInDoubtOutcome { slave.rebuildDivergedDatabase(why) }
+        if slave.replica.isAwaitingInDoubtOutcome { slave.databaseDiverged(why) }
         context.log.warning(
             "the master can't send what comes next: this slave needs a snapshot",
             ["position": "\(journal.writtenPosition)", "why": why]

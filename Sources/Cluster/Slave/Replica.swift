@@ -10,16 +10,25 @@ package import NodeCore
 import NodeLogging
 package import Replication
 package import ReplicationLog
+package import SlaveMachine
 package import Snapshots
 import SystemIO
+import Telemetry
 
-/// This node's database as a replica of its own journal: controls when it starts, where it resumes, and how far it may
-/// apply.
+/// This node's database as a replica of its own journal. It performs the actions of `ReplicaMachine`, and outlasts a
+/// change between the roles of a slave and of an elected node.
 @LoopActor package final class Replica: CopiedReplica {
+    private typealias Actions = [ReplicaMachine.Action]
 
     package let context: NodeContext
-    private unowned let snapshotServer: SnapshotServer
     package let journal: Journal
+    package let applyHold: ApplyHold
+    package private(set) var machine: ReplicaMachine
+    /// Decides when this database may be rebuilt, by its earlier rebuilds.
+    var rebuildPolicy: RebuildPolicy = RebuildPolicy()
+
+    private weak var owner: (any ReplicaOwner)?
+    private unowned let snapshotServer: SnapshotServer
     private let binlogServer: LocalBinlogServer
     private let window: ApplyWindow
     private let binlog: SlaveBinlog
@@ -28,42 +37,19 @@ import SystemIO
     private let readerWatchdog: BlockingReaderWatchdog
     private let applier: Applier
     private let positionPoll: PositionPoll
-    package let applyHold: ApplyHold
-    package private(set) var isDatabaseUp = false
-    /// Whether the database's position has been read and the journal is known to match it.
-    package private(set) var isReconciled = false
-    private var isPurging = false
-    private var hasStartedDatabase = false
-    private var isClosed = false
-    /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database
-    /// is then reset.
-    var hasReplacedDivergedData = false
-    /// Whether the master's log has, or will have, other transactions under GTIDs of the journal. Only a new database
-    /// ends that.
-    var hasForkedJournal: Bool = false
-    /// Whether the database must stay down until a snapshot has replaced it.
-    package var isAwaitingSnapshot = false
-    /// A hook that prepares the database before it becomes a replica, for example by setting a snapshot's position.
-    package var prepareDatabase: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    /// Called when the database has started applying. Calling `done` lets the node serve clients.
-    package var onApplyingStarted: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    package var onAppliedPositionMoved: (@LoopActor () -> Void)?
-    /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
-    package var onApplierChecked: (@LoopActor (ApplyFailure?) -> Void)? {
-        didSet { applier.onChecked = { [weak self] _ in self?.onApplierChecked?(self?.applyFailure) } }
-    }
-    /// Called when the journal is reset, so that the link's stream no longer continues from its end.
-    var onJournalReset: (@LoopActor () -> Void)?
-    /// Called with a reason when the database contains transactions outside the cluster's log and must be rebuilt.
-    package var onDiverged: (@LoopActor (String) -> Void)?
-    /// Limits applying to the part of the journal that a quorum holds.
-    private var applyLimit = ApplyLimit()
-    package var commitLimit: CommitLimit { applyLimit.commitLimit }
+    /// It grows whenever the database goes up or down, which makes the replies to earlier steps void.
+    private var databaseRun: Int = 0
+    /// Receives the outcome of the reconciliation that `databaseIsUp` has begun.
+    private var onReconciled: (@LoopActor (StepResult) -> Void)?
 
-    package init(_ context: NodeContext, _ journal: Journal, _ snapshots: SnapshotServer) throws {
+    /// - Parameter awaitsSnapshot: whether the database must stay down until a snapshot has replaced it.
+    package init(_ context: NodeContext, _ journal: Journal, _ snapshots: SnapshotServer, awaitsSnapshot: Bool = false)
+        throws
+    {
         self.context = context
         self.snapshotServer = snapshots
         self.journal = journal
+        machine = ReplicaMachine(awaitsSnapshot: awaitsSnapshot)
         window = ApplyWindow(context.loop, journal, context.appliedPosition)
         binlogServer = try LocalBinlogServer(
             context.loop,
@@ -83,37 +69,98 @@ import SystemIO
             as: .slave,
             idleMs: min(500, context.settings.replication.heartbeatMs)
         )
+        connectParts()
+        observeJournal()
+    }
+
+    private func connectParts() {
         positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
-        positionPoll.onAdvance = { [weak self] in
+        positionPoll.onAdvance = { [weak self, context] in
             context.database.schema.didApply(upTo: context.appliedPosition.value)
             self?.window.update()
-            self?.onAppliedPositionMoved?()
+            self?.owner?.appliedPositionMoved()
         }
         positionPoll.onWaitBegan = { [weak window] in window?.update() }
         binlog.isApplyingBulkChange = { [weak window] in window?.heldSequence(by: .bulkChange) != nil }
-        binlog.onForeignWrite = { [weak self] in self?.onDiverged?($0) }
+        binlog.onForeignWrite = { [weak self] in self?.owner?.databaseDiverged($0) }
         binlogServer.onBulkChange = { [weak bulkChanges] in bulkChanges?.examine($0) }
         binlogServer.onShapeCheck = { [weak shapes] in shapes?.examine($0) }
         binlogServer.onSchemaChanges = context.database.schema.willApply
+        binlogServer.onPositionMissing = { [weak self] _ in self?.journalLacksPosition() }
+        binlogServer.onJournalDamaged = { [weak self] in self?.repairJournal() }
         readerWatchdog.hasWork = { [weak self] in self?.hasWork ?? false }
         applier.needsRefetch = { [weak self] in self?.stopMergingSentTransactions() ?? false }
-        binlogServer.onPositionMissing = { [weak self] in self?.journalLacksPosition($0) }
-        binlogServer.onJournalDamaged = { [weak self] in self?.repairJournal() }
+        applier.onChecked = { [weak self] _ in self?.owner?.applierChecked(self?.applyFailure) }
     }
 
-    /// Reinstalls the journal and position callbacks after another role replaced them.
-    func reinstallCallbacks() {
-        journal.onGrew = { [weak self] in self?.journalGrew() }
-        positionPoll.observeWaits()
+    private func observeJournal() {
+        journal.onGrew = { [weak self] in
+            self?.window.update()
+            self?.positionPoll.targetAdvanced()
+            self?.owner?.journalChanged(.grew)
+        }
+        journal.onBecameDurable = { [weak self] in
+            // The owner comes first, because a commit waits for its acknowledgement.
+            self?.owner?.journalChanged(.becameDurable)
+            self?.updateWindow()
+            self?.positionPoll.targetAdvanced()
+        }
+        journal.onSynced = { [context] in context.counters.journalSyncTimes.add(microseconds: Int($0 / 1000)) }
+        journal.onCapacityFreed = { [weak self] in self?.owner?.journalChanged(.drained) }
+        journal.onWriteFailed = { [weak self] in self?.owner?.journalChanged(.failed($0)) }
     }
 
-    /// Decides when this database may be rebuilt, based on its earlier rebuilds.
-    var rebuildPolicy = RebuildPolicy()
+    /// Call this when the node has a new role.
+    package func serve(_ owner: any ReplicaOwner, as duty: ReplicaMachine.Duty) {
+        self.owner = owner
+        machine.duty = duty
+        readerWatchdog.isTakingOver = duty != .following
+        // A master's own poll has observed the waits meanwhile.
+        if duty == .following { positionPoll.observeWaits() }
+    }
 
-    /// Whether this node has been elected, so that nothing may delay the database.
-    package var isTakingOver: Bool {
-        get { readerWatchdog.isTakingOver }
-        set { readerWatchdog.isTakingOver = newValue }
+    // MARK: Status
+
+    package var isDatabaseUp: Bool { machine.isDatabaseUp }
+    package var isReconciled: Bool { machine.isReconciled }
+    package var commitLimit: CommitLimit { machine.applyLimit.commitLimit }
+
+    /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
+    package var isAwaitingInDoubtOutcome: Bool { machine.isUnstarted }
+
+    /// The reason why a crash requires a new database, if it does.
+    package var crashDifference: String? { crashRecovery.verdict == .consistent ? nil : machine.crashDifference(view) }
+
+    package var databaseStartFailure: String? {
+        get { machine.startFailure }
+        set { machine.startFailure = newValue }
+    }
+
+    /// The reason why the database cannot reach the end of the log, or nil if no problem is known.
+    package var cannotApplyReason: String? {
+        applyFailure?.description ?? crashDifference
+            ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
+    }
+
+    /// The reason why the database fails to apply the journal, or nil if it is applying or not running.
+    package var applyFailure: ApplyFailure? {
+        if case .failed(let failure) = applier.state { failure } else { shapes.mismatch?.failure }
+    }
+
+    var applierState: Applier.State { applyFailure.map(Applier.State.failed) ?? applier.state }
+
+    /// The table whose shape keeps the database from applying, as `database.table`.
+    package var mismatchedTable: String? { shapes.mismatch.map { "\($0.table.database).\($0.table.table)" } }
+
+    /// Whether the appliers are skipping row errors on MEMORY tables that this node has lost.
+    package var skipsRowErrors: Bool { applier.memoryErrorSkipper.isSkippingErrors }
+
+    var hasPartialBinlog: Bool { binlog.isPartial }
+    package var journalBytes: Int { journal.index.totalBytes }
+
+    package var isBeingCopied: Bool {
+        get { applier.isBeingCopied }
+        set { applier.isBeingCopied = newValue }
     }
 
     /// Whether a client has read lately, so that transactions must not be delayed for merging.
@@ -122,319 +169,285 @@ import SystemIO
         set { window.hasReaders = newValue }
     }
 
+    /// With a new journal, the end of the node's log is unknown until the database's position has been read.
+    package var isLogEndKnown: Bool { isReconciled || !journal.isEmptyAndNew }
+
+    /// The end of the node's log: the journal's end or the database's position, whichever is later.
+    package var logEnd: Position { max(journal.writtenPosition, isReconciled ? applied : .start) }
+
+    var highestApplicablePosition: Position {
+        machine.applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition)
+    }
+
+    private var applied: Position { context.appliedPosition.value }
     private var crashRecovery: CrashRecovery { context.replicationLog.crashRecovery }
-
-    /// Whether this elected node has found that it cannot hand over.
-    package var isIrreplaceable: Bool = false
-
-    /// The reason why the database must be replaced. An elected node serves all the same if no other node can.
-    package var crashDifference: String? {
-        guard case .inconsistent(let why) = crashRecovery.verdict, !hasReplacedDivergedData else { return nil }
-        return isTakingOver && (isIrreplaceable || context.membership.memberSet.dataVoters.count == 1) ? nil : why
-    }
-
-    var hasPartialBinlog: Bool { binlog.isPartial }
-
     private var hasWork: Bool {
-        !isBeingCopied && (bulkChanges.isBusy || context.appliedPosition.value.sequence < window.lastSendableSequence)
+        !isBeingCopied && (bulkChanges.isBusy || applied.sequence < window.lastSendableSequence)
     }
 
-    /// Calls `done` with nil once the database's binlog has every transaction from now on, or with the reason why it
-    /// cannot.
-    package func completeBinlog(_ done: @escaping @LoopActor (String?) -> Void) { binlog.complete(done) }
+    private var view: ReplicaView {
+        var view: ReplicaView = ReplicaView(history: journal.history, written: journal.writtenPosition)
+        view.startsAfter = journal.index.startsAfter
+        view.inDoubtWritesEnd = context.directory.state.inDoubtWritesEnd
+        if case .inconsistent(let reason) = crashRecovery.verdict { view.crashDifference = reason }
+        view.mayLackRows = context.directory.machineRestarted || crashRecovery.verdict == .binlogIsAhead
+        view.isDatabasePrivate = context.settings.database.mode == .private
+        view.isOnlyDataVoter = context.membership.memberSet.dataVoters.count == 1
+        return view
+    }
+
+    // MARK: Events
+
+    func startDatabaseIfAllowed() { if machine.isUnstarted { perform(machine.startDatabaseIfAllowed(view)) } }
+    func snapshotInstalled() { perform(machine.snapshotInstalled(view)) }
+    func divergedDataReplaced() { machine.divergedDataReplaced() }
+    func journalForked() { machine.journalForked() }
+    package func updateCommitLimit(_ new: CommitLimit) { perform(machine.raiseCommitLimit(to: new, applied: applied)) }
+    package func linkEnded() { perform(machine.linkEnded(written: journal.writtenPosition)) }
+    func omitBinlogIfUnused() { if isReconciled { binlog.omitIfUnused() } }
+    package func purgeAppliedJournal() {
+        if journal.index.canPurge(upTo: applied) { perform(machine.journalCanBePurged(upTo: applied)) }
+    }
+
+    /// Calls `done` once the database's binlog has every transaction from now on.
+    package func completeBinlog(_ done: @escaping @LoopActor (StepResult) -> Void) { binlog.complete(done) }
+
+    func journalWillBeCut(after position: Position) {
+        machine.journalWillBeCut(after: position)
+        updateWindow()
+    }
+
+    /// Makes the database apply the journal. `done` is not called if the database goes down first.
+    package func databaseIsUp(_ done: @escaping @LoopActor (StepResult) -> Void) {
+        databaseRun += 1
+        onReconciled = done
+        machine.databaseIsUp()
+        let configured: LocalDatabase.ResultHandler<Void> = step("the database could not be configured as a slave: ") {
+            _,
+            _ in [.readPositions]
+        }
+        let prepared: @LoopActor (StepResult) -> Void = step { this, _ in
+            this.context.database.configureAsSlave(
+                serverID: WriterID.nonMasterServerID(this.context.id),
+                done: configured
+            )
+            return []
+        }
+        if let owner { owner.prepareDatabase(prepared) } else { prepared(.succeeded) }
+    }
+
+    package func databaseIsDown() {
+        databaseRun += 1
+        onReconciled = nil
+        machine.databaseIsDown()
+        stopApplying()
+    }
+
+    private func journalLacksPosition() {
+        if isReconciled { snapshotServer.abortAllTransfers("the donor is reconciling its database with its journal") }
+        perform(machine.journalLacksPosition())
+    }
+
+    /// Rescans and repairs the journal as at a start. The database then requests whatever it lacks.
+    private func repairJournal() {
+        guard machine.phase != .closed else { return }
+        owner?.journalChanged(.wasReset)
+        journal.rescan { [weak journal, log = context.log] problem in
+            if let problem { return log.error("the damaged journal can't be repaired", ["error": "\(problem)"]) }
+            journal?.logFindings(log)
+        }
+    }
 
     /// After a failure, the transactions are applied one by one, so that the position names the one that fails. Returns
     /// whether any was merged.
     private func stopMergingSentTransactions() -> Bool {
-        guard window.options.omitsBinlog, window.options.mergesAfter <= context.appliedPosition.value.sequence else {
-            return false
-        }
+        guard window.options.omitsBinlog, window.options.mergesAfter <= applied.sequence else { return false }
         window.options.mergesAfter = window.lastSendableSequence
         return true
     }
 
-    var applierState: Applier.State { applyFailure.map(Applier.State.failed) ?? applier.state }
-    /// The reason the database fails to apply the journal, or nil if it is applying or not running.
-    package var applyFailure: ApplyFailure? {
-        if case .failed(let trouble) = applier.state { trouble } else { shapes.mismatch?.failure }
-    }
+    // MARK: Actions
 
-    /// The table whose shape keeps the database from applying, as `database.table`.
-    package var mismatchedTable: String? { shapes.mismatch.map { "\($0.table.database).\($0.table.table)" } }
+    private func perform(_ actions: Actions) { for action in actions { perform(action) } }
 
-    package var databaseStartFailure: String?
-    /// The reason the database cannot reach the end of the log, or nil if no problem is known.
-    package var cannotApplyReason: String? {
-        applyFailure?.description ?? crashDifference
-            ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
-    }
-
-    /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
-    package var skipsRowErrors: Bool { applier.memoryErrorSkipper.isSkippingErrors }
-
-    package var journalBytes: Int { journal.index.totalBytes }
-    package var isBeingCopied: Bool {
-        get { applier.isBeingCopied }
-        set { applier.isBeingCopied = newValue }
-    }
-
-    /// Whether the end of the node's log is known. With a new journal, it is unknown until the database's position has
-    /// been read.
-    package var isLogEndKnown: Bool { isReconciled || !journal.isEmptyAndNew }
-
-    /// The end of the node's log: the journal's end or the database's position, whichever is later.
-    package var logEnd: Position { max(journal.writtenPosition, isReconciled ? context.appliedPosition.value : .start) }
-
-    // MARK: Starting
-
-    /// Starts the database once it is known whether its last writes as master are kept or rolled back.
-    func startDatabaseIfAllowed() {
-        guard !hasStartedDatabase, !isClosed, !isAwaitingSnapshot else { return }
-        let unsettled = context.directory.state.inDoubtWritesEnd
-        switch InDoubtWrites(upTo: unsettled, journal.history, commitLimit) {
-        case .kept: startDatabase(rollsBack: false)
-        case .undecided: return
-        case .rolledBack:
-            context.log.notice(
-                "rolling back the database's last writes as master, which the cluster does not have",
-                ["upto": "\(unsettled ?? .start)"]
+    private func perform(_ action: ReplicaMachine.Action) {
+        switch action {
+        case .startDatabase(let rolledBack): startDatabase(rollingBackThrough: rolledBack)
+        case .readPositions: readPositions()
+        case .findForeignWrite:
+            context.database.binlog.endsWithForeignWrite(
+                step("the database's binlog could not be read: ") {
+                    $0.machine.foreignWriteChecked(isFound: $1, $0.view)
+                }
             )
-            startDatabase(rollsBack: true)
+        case .resetBinlog(let positions, let position): resetBinlog(positions, after: position)
+        case .recordReconciliation(let position, let replacedData):
+            let recorded: @LoopActor (Result<Void, any Error>) -> Void = step { this, _ in
+                this.machine.reconciliationRecorded(this.view)
+            }
+            recorded(Result { try recordReconciliation(at: position, replacedData: replacedData) })
+        case .adoptPosition(let position, let forgetsEarlier):
+            if forgetsEarlier { context.appliedPosition.reset() }
+            context.appliedPosition.recordPolledPosition(to: position)
+        case .resetJournal(let position): resetJournal(after: position)
+        case .startApplier(let repaired, let replacedData):
+            startApplier(repairingPositionTo: repaired, replacedData: replacedData)
+        case .reportDivergence(let reason): owner?.databaseDiverged(reason)
+        case .reconciliationEnded(let failure?, isRepeated: true):
+            context.log.error("the journal and the database could not be reconciled", ["error": "\(failure)"])
+        case .reconciliationEnded(let failure?, isRepeated: false): onReconciled.take()?(.failure(failure))
+        case .reconciliationEnded(nil, _): applyingStarted()
+        case .applyLimitMoved:
+            journal.syncsEveryBatch = commitLimit != .all
+            updateWindow()
+            positionPoll.targetAdvanced()
+            startDatabaseIfAllowed()
+        case .flushDatabase: flushForPurge()
+        case .purgeJournal(let position):
+            context.replicationLog.retainJournalFiles(upTo: position, includingNewest: false)
+            journal.purge(upTo: position)
         }
     }
 
-    private func startDatabase(rollsBack: Bool) {
-        hasStartedDatabase = true
-        context.database.server?.start(
-            DatabaseServer.StartParameters(
-                role: .slave,
-                serverID: WriterID.nonMasterServerID(context.id),
-                rollsBack: rollsBack
+    /// Returns the callback of a reconciliation's step. An error fails the step, and its message follows `prefix`.
+    private func step<Value, Failure>(_ prefix: String = "", _ next: @escaping @LoopActor (Replica, Value) -> Actions)
+        -> @LoopActor (Result<Value, Failure>) -> Void
+    {
+        { [weak self, databaseRun] result in
+            guard let self, self.databaseRun == databaseRun else { return }
+            switch result {
+            case .success(let value): perform(next(self, value))
+            case .failure(let error): perform(machine.stepFailed("\(prefix)\(error)"))
+            }
+        }
+    }
+
+    private func startDatabase(rollingBackThrough rolledBack: Position?) {
+        if let rolledBack {
+            context.log.notice(
+                "rolling back the database's last writes as master, which the cluster does not have",
+                ["upto": "\(rolledBack)"]
             )
+        }
+        let serverID: UInt32 = WriterID.nonMasterServerID(context.id)
+        context.database.server?.start(
+            DatabaseServer.StartParameters(role: .slave, serverID: serverID, rollsBack: rolledBack != nil)
         )
     }
 
-    /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
-    package var isAwaitingInDoubtOutcome: Bool { !hasStartedDatabase }
-
-    // MARK: The database
-
-    /// Makes the database apply the journal. `done` receives an error message or nil.
-    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
-        isDatabaseUp = true
-        hasStartedDatabase = true
-        databaseStartFailure = nil
-        prepareDatabase { [weak self] problem in
-            if let problem { return done(problem) }
-            self?.configureAndReconcile(done)
-        }
-    }
-
-    private func configureAndReconcile(_ done: @escaping @LoopActor (String?) -> Void) {
-        context.database.configureAsSlave(serverID: WriterID.nonMasterServerID(context.id)) { [weak self] result in
-            guard let self else { return }
-            if case .failure(let error) = result {
-                return done("the database could not be configured as a slave: \(error)")
-            }
-            self.applier.readPositions(own: [self.context.id, .unassigned]) { [weak self] result in
-                switch result {
-                case .failure(let error): done("the database's position could not be read: \(error)")
-                case .success(let positions): self?.reconcile(positions, done)
+    private func readPositions() {
+        applier.readPositions(
+            own: [context.id, .unassigned],
+            step("the database's position could not be read: ") { this, positions in
+                do { if positions.hasOwnTail { try this.crashRecovery.recoveryWroteToBinlog() } } catch {
+                    return this.machine.stepFailed("\(error)")
                 }
+                return this.machine.positionsRead(positions, this.view)
             }
-        }
+        )
     }
 
-    /// Reconciles the journal with the database, then starts applying.
-    private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        do throws(SystemError) { if positions.hasOwnTail { try crashRecovery.recoveryWroteToBinlog() } } catch {
-            return done("\(error)")
-        }
-        if let why = crashDifference {
-            // An elected node ships its log, and then hands over.
-            if !isTakingOver { onDiverged?(why) }
-            return done(why)
-        }
-        guard positions.hasOwnTail, context.settings.database.mode == .private else {
-            return repairBinlog(positions, done)
-        }
-        context.database.binlog.endsWithForeignWrite { [weak self] result in
-            switch result {
-            case .failure(let error): done("the database's binlog could not be read: \(error)")
-            case .success(false): self?.repairBinlog(positions, done)
-            case .success(true):
-                let why = "somebody wrote to this slave's database past its node"
-                self?.onDiverged?(why)
-                done(why)
-            }
-        }
-    }
-
-    private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that
-        // its binlog has.
-        let mayLackRows = context.directory.machineRestarted || crashRecovery.verdict == .binlogIsAhead
-        let isDoubtful =
-            mayLackRows && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
-        guard isDoubtful || positions.hasOwnTail else { return alignJournal(positions, done) }
-        // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode
-        // would reject the replayed transactions.
+    private func resetBinlog(_ positions: ReplicaPositions, after position: Position) {
         context.log.warning(
             "the database's binlog disagrees with its tables; replaying the missing transactions from the journal",
             ["after": "\(positions.slave)"]
         )
-        // A DDL statement that completed except for its position update counts as applied, unless the machine crashed.
-        let applied = isDoubtful ? positions.slave : max(positions.slave, positions.binlog)
-        // A DDL statement may be applied but unrecorded. Store that fact now, because the reset deletes the binlog that
-        // shows it.
-        if positions.hasOwnTail {
-            do throws(SystemError) { try context.directory.store(doubtAfter: applied) } catch {
-                return done("\(error)")
-            }
+        // DDL may be applied but unrecorded. The reset deletes the binlog that shows this, so it is stored first.
+        do { if positions.hasOwnTail { try context.directory.store(doubtAfter: position) } } catch {
+            return perform(machine.stepFailed("\(error)"))
         }
-        context.database.binlog.reset(after: applied) { [weak self] result in
-            if case .failure(let error) = result { return done("the database's binlog could not be reset: \(error)") }
-            self?.alignJournal(
-                Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail),
-                done
-            )
+        context.database.binlog.reset(
+            after: position,
+            done: step("the database's binlog could not be reset: ") { this, _ in this.machine.binlogReset(this.view) }
+        )
+    }
+
+    private func recordReconciliation(at position: Position, replacedData: Bool) throws(SystemError) {
+        if replacedData || crashRecovery.verdict == .binlogIsAhead { try crashRecovery.databaseReconciled() }
+        try context.directory.storeBootID()
+        try context.directory.store(unsettled: nil)
+        if let doubted = context.directory.state.inDoubtDDLAfter, doubted != position {
+            try context.directory.store(doubtAfter: nil)
         }
     }
 
-    /// Aligns the journal with the database, whose tables now match its positions.
-    private func alignJournal(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        let repaired = positions.slave < positions.binlog ? positions.binlog : nil
-        let applied = max(positions.slave, positions.binlog)
-        // A sequence number truncated in a failover may have been reused since, so compare the whole GTID.
-        let parts =
-            journal.history.contradicts(applied)
-            || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
-            || hasForkedJournal && hasReplacedDivergedData
-        if parts, !hasReplacedDivergedData {
-            let why = "its database is at \(applied), which the cluster's log does not hold"
-            onDiverged?(why)
-            return done(why)
+    private func resetJournal(after position: Position) {
+        context.log.notice(
+            "the journal is being reset to the database's position",
+            ["journal": "\(journal.writtenPosition)", "database": "\(position)"]
+        )
+        let emptied: @LoopActor (Result<Void, JournalProblem>) -> Void = step("the journal could not be reset: ") {
+            this,
+            _ in this.machine.journalReset()
         }
-        do throws(SystemError) {
-            if hasReplacedDivergedData || crashRecovery.verdict == .binlogIsAhead {
-                try crashRecovery.databaseReconciled()
+        // After the reset, the journal cannot repeat what a crash would undo in the database.
+        context.database.binlog.flush(
+            done: step("the database could not be flushed: ") { this, _ in
+                // A link that was opened during the flush would resume after the journal's former end.
+                this.owner?.journalChanged(.wasReset)
+                this.context.replicationLog.discardRetainedFiles()
+                this.journal.startOver(after: position) { emptied($0.map { .failure($0) } ?? .succeeded) }
+                return []
             }
-            try context.directory.storeBootID()
-            try context.directory.store(unsettled: nil)
-            if context.directory.state.inDoubtDDLAfter ?? applied != applied {
-                try context.directory.store(doubtAfter: nil)
-            }
-        } catch {
-            return done("\(error)")
-        }
+        )
+    }
+
+    private func startApplier(repairingPositionTo repaired: Position?, replacedData: Bool) {
         if let repaired {
             context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"])
         }
-        if hasReplacedDivergedData {
-            // The replaced database may have been further along its own history.
-            context.appliedPosition.reset()
-            applyLimit.historyReplaced(after: applied)
-        }
-        context.appliedPosition.recordPolledPosition(to: applied)
-        if commitLimit != .all { updateCommitLimit(.upTo(applied)) }
-        let reaches =
-            !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied
-            && applied <= journal.writtenPosition
-        if reaches || (journal.index.segments.isEmpty && journal.writtenPosition == applied) {
-            return startApplying(repaired, done)
-        }
-        context.log.notice(
-            "the journal is being reset to the database's position",
-            ["journal": "\(journal.writtenPosition)", "database": "\(applied)"]
-        )
-        // Flush the database first, because after the reset the journal cannot replay what a crash would lose.
-        context.database.binlog.flush { [weak self] result in
-            if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
-            // Drop the link only now: a link opened during the flush would resume after the journal's old end.
-            self?.onJournalReset?()
-            self?.context.replicationLog.discardRetainedFiles()
-            self?.journal.startOver(after: applied) { [weak self] problem in
-                if let problem { return done("the journal could not be reset: \(problem)") }
-                self?.startApplying(repaired, done)
-            }
-        }
-    }
-
-    /// Reconciles again, because the database requested a position that the journal does not contain.
-    private func journalLacksPosition(_ position: Position) {
-        guard isDatabaseUp, isReconciled, !isClosed else { return }
-        isReconciled = false
-        snapshotServer.abortAllTransfers("the donor is reconciling its database with its journal")
-        let done: @LoopActor (String?) -> Void = { [weak self] problem in
-            guard let self, let problem else { return }
-            self.context.log.error("the journal and the database could not be reconciled", ["error": problem])
-            // The database will repeat its request, which triggers another attempt.
-            self.isReconciled = true
-        }
-        applier.readPositions(own: [context.id, .unassigned]) { [weak self] result in
-            switch result {
-            case .success(let positions): self?.reconcile(positions, done)
-            case .failure(let error): done("\(error)")
-            }
-        }
-    }
-
-    /// Rescans and repairs the journal as at startup. The database then requests whatever it lacks.
-    private func repairJournal() {
-        guard !isClosed else { return }
-        onJournalReset?()
-        journal.rescan { [weak self] problem in
-            guard let self else { return }
-            if let problem {
-                return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"])
-            }
-            self.journal.logFindings(self.context.log)
-        }
-    }
-
-    private func startApplying(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
-        if hasReplacedDivergedData {
-            hasForkedJournal = false
-            // After a failure, the node is rebuilt once more.
-            try? context.directory.store(SentLimits())
-        }
+        // After a failure, the node is rebuilt once more.
+        if replacedData { try? context.directory.store(SentLimits()) }
         bulkChanges.cancel()
         shapes.cancel()
-        let applied = context.appliedPosition.value
-        window.options.approvedSequence = applied.sequence
+        let position: Position = applied
+        window.options.approvedSequence = position.sequence
         window.options.mergesAfter = 0
-        bulkChanges.indexes.recover { [self] problem in
-            if let problem { return done(problem) }
-            binlog.prepare(at: applied) { [self] problem in
-                if let problem { done(problem) } else { startReplicaThreads(repaired, done) }
+        let started: @LoopActor (StepResult) -> Void = step { this, _ in this.machine.applierStarted() }
+        let binlogPrepared: @LoopActor (StepResult) -> Void = step { this, _ in
+            let server: LocalBinlogServer = this.binlogServer
+            this.applier.start(
+                port: server.port,
+                login: server.login,
+                repaired: repaired,
+                doubtfulAfter: this.context.directory.state.inDoubtDDLAfter,
+                done: started
+            )
+            return []
+        }
+        bulkChanges.indexes.recover(
+            step { this, _ in
+                this.binlog.prepare(at: position, binlogPrepared)
+                return []
             }
+        )
+    }
+
+    private func applyingStarted() {
+        positionPoll.start()
+        readerWatchdog.start()
+        let done: (@LoopActor (StepResult) -> Void)? = onReconciled.take()
+        if let owner { owner.applyingStarted { done?(.succeeded) } } else { done?(.succeeded) }
+        owner?.appliedPositionMoved()
+    }
+
+    private func flushForPurge() {
+        context.database.binlog.flush { [weak self, databaseRun] result in
+            guard let self, self.databaseRun == databaseRun else { return }
+            if let error = result.failure {
+                context.log.warning("the database could not be flushed, so the journal is kept", ["error": "\(error)"])
+            }
+            perform(machine.flushed(succeeded: result.failure == nil))
         }
     }
 
-    private func startReplicaThreads(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
-        guard !isClosed else { return }
-        applier.start(
-            port: binlogServer.port,
-            login: binlogServer.login,
-            repaired: repaired,
-            doubtfulAfter: context.directory.state.inDoubtDDLAfter
-        ) {
-            [weak self] problem in
-            guard let self, !self.isClosed else { return }
-            if let problem { return done(problem) }
-            self.isReconciled = true
-            self.hasReplacedDivergedData = false
-            self.positionPoll.start()
-            self.readerWatchdog.start()
-            self.onApplyingStarted(done)
-            self.onAppliedPositionMoved?()
+    /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap
+    /// in the journal.
+    private func updateWindow() {
+        switch commitLimit {
+        case .all: window.sequenceLimit = .max
+        case .upTo: window.sequenceLimit = max(highestApplicablePosition, applied).sequence
         }
-    }
-
-    package func databaseIsDown() {
-        isDatabaseUp = false
-        isReconciled = false
-        stopApplying()
     }
 
     private func stopApplying() {
@@ -445,101 +458,30 @@ import SystemIO
         readerWatchdog.stop()
     }
 
-    // MARK: Apply limit
-
-    var highestApplicablePosition: Position {
-        applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition)
-    }
-
-    package func updateCommitLimit(_ new: CommitLimit) {
-        if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() }
-    }
-
-    func journalWillBeCut(after position: Position) {
-        applyLimit.historyReplaced(after: position)
-        updateBinlogServerLimit()
-    }
-
-    /// Called when the link to the master has ended and everything it sent is written.
-    package func linkEnded() {
-        guard commitLimit == .all else { return }
-        applyLimit.linkEnded(written: journal.writtenPosition)
-        applyLimitMoved()
-    }
-
-    private func applyLimitMoved() {
-        journal.syncsEveryBatch = commitLimit != .all
-        updateBinlogServerLimit()
-        positionPoll.targetAdvanced()
-        startDatabaseIfAllowed()
-    }
-
-    /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap
-    /// in the journal.
-    private func updateBinlogServerLimit() {
-        switch commitLimit {
-        case .all: window.sequenceLimit = .max
-        case .upTo: window.sequenceLimit = max(highestApplicablePosition, context.appliedPosition.value).sequence
-        }
-    }
-
-    package func journalBecameDurable() {
-        updateBinlogServerLimit()
-        positionPoll.targetAdvanced()
-    }
-
-    package func journalGrew() {
-        window.update()
-        positionPoll.targetAdvanced()
-    }
-
-    func omitBinlogIfUnused() { if isReconciled { binlog.omitIfUnused() } }
-
-    /// Purges applied journal files. The database is flushed first, because it does not sync each commit.
-    package func purgeAppliedJournal() {
-        let applied = context.appliedPosition.value
-        guard isDatabaseUp, isReconciled, !isPurging, journal.index.canPurge(upTo: applied) else { return }
-        isPurging = true
-        context.database.binlog.flush { [weak self] result in
-            guard let self, !self.isClosed else { return }
-            self.isPurging = false
-            switch result {
-            case .success:
-                self.context.replicationLog.retainJournalFiles(upTo: applied, includingNewest: false)
-                self.journal.purge(upTo: applied)
-            case .failure(let error):
-                self.context.log.warning(
-                    "the database could not be flushed, so the journal is kept",
-                    ["error": "\(error)"]
-                )
-            }
-        }
-    }
-
     // MARK: Promotion and shutdown
 
-    /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an
-    /// error message or nil.
-    package func releaseForPromotion(_ done: @escaping @LoopActor (String?) -> Void) {
+    /// Stops replication and restores durability. Call this once the database has applied the whole journal.
+    package func releaseForPromotion(_ done: @escaping @LoopActor (StepResult) -> Void) {
         bulkChanges.indexes.dropUrgently { [self] areDropped in
-            guard areDropped else { return done("the database stopped before a temporary index was dropped") }
+            guard areDropped else { return done(.failure("the database stopped before a temporary index was dropped")) }
             stopApplying()
-            context.database.schema.didApply(upTo: context.appliedPosition.value)
+            context.database.schema.didApply(upTo: applied)
             SequenceRepair(context.database, context.log).run { [self] in endReplication(done) }
         }
     }
 
-    private func endReplication(_ done: @escaping @LoopActor (String?) -> Void) {
+    private func endReplication(_ done: @escaping @LoopActor (StepResult) -> Void) {
         context.database.replica.endReplication(flushesLogs: !binlog.isPartial) { [self] result in
             if case .failure(let error) = result {
-                return done("the database could not be configured as a master: \(error)")
+                return done(.failure("the database could not be configured as a master: \(error)"))
             }
-            if binlog.isPartial { binlog.restartAtAppliedPosition(done) } else { done(nil) }
+            if binlog.isPartial { binlog.restartAtAppliedPosition(done) } else { done(.succeeded) }
         }
     }
 
     package func close() {
-        isClosed = true
+        databaseRun += 1
+        machine.close()
         stopApplying()
         binlogServer.close()
         journal.onGrew = nil

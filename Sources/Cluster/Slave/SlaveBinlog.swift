@@ -8,6 +8,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import ReplicationLog
+import SlaveMachine
 import SystemIO
 
 /// Keeps ordinary transactions out of a slave's binlog while nothing reads it, and starts a complete binlog when
@@ -15,7 +16,7 @@ import SystemIO
 ///
 ///     complete ──unused──► partial ──needed──► draining ──applied──► restarting ──► complete
 @LoopActor final class SlaveBinlog {
-    typealias Completion = @LoopActor (String?) -> Void
+    typealias Completion = @LoopActor (StepResult) -> Void
 
     private static let drainTimeoutMs: Int = 3000
     private static let drainCheckMs: Int = 5
@@ -46,7 +47,7 @@ import SystemIO
     func prepare(at applied: Position, _ done: @escaping Completion) {
         window.options.controlsLogging = mayOmit
         window.options.omitsBinlog = isPartial && mayOmit
-        guard isPartial, !mayOmit else { return done(nil) }
+        guard isPartial, !mayOmit else { return done(.succeeded) }
         restart(at: applied, done)
     }
 
@@ -64,7 +65,7 @@ import SystemIO
 
     /// Calls `done` once the binlog has every transaction from now on, and no bulk change is in progress.
     func complete(_ done: @escaping Completion) {
-        if !isPartial, !isApplyingBulkChange(), waiters.isEmpty { return done(nil) }
+        if !isPartial, !isApplyingBulkChange(), waiters.isEmpty { return done(.succeeded) }
         waiters.append(done)
         guard waiters.count == 1 else { return }
         let sequence = window.lastSendableSequence
@@ -73,37 +74,37 @@ import SystemIO
     }
 
     private func awaitDrained(_ sequence: UInt64, deadlineMs: Int) {
-        guard applier.state != .stopped else { return finish("its database is not applying the log") }
+        guard applier.state != .stopped else { return finish(.failure("its database is not applying the log")) }
         let isDrained = !isPartial || applier.state != .running || context.appliedPosition.value.sequence >= sequence
-        if isDrained, !isApplyingBulkChange() { return isPartial ? stopAndRestart() : finish(nil) }
+        if isDrained, !isApplyingBulkChange() { return isPartial ? stopAndRestart() : finish(.succeeded) }
         guard EventLoop.nowMs() < deadlineMs else {
-            return finish("its database is busy with a long transaction, or waits for a lock")
+            return finish(.failure("its database is busy with a long transaction, or waits for a lock"))
         }
         context.loop.after(milliseconds: Self.drainCheckMs) { [self] in awaitDrained(sequence, deadlineMs: deadlineMs) }
     }
 
     private func stopAndRestart() {
-        applier.suspend { [self] problem in
-            if let problem { return resumeAndFinish(problem) }
+        applier.suspend { [self] result in
+            guard case .success = result else { return resumeAndFinish(result) }
             restartAtAppliedPosition(resumeAndFinish)
         }
     }
 
-    private func resumeAndFinish(_ problem: String?) {
+    private func resumeAndFinish(_ result: StepResult) {
         // The threads must run before a backup tool stops them, which would otherwise race with their start.
-        applier.resume { [self] in finish(problem) }
+        applier.resume { [self] in finish(result) }
     }
 
     /// Replaces the partial binlog of a database whose replica threads are stopped.
     func restartAtAppliedPosition(_ done: @escaping Completion) {
         applier.readPositions(own: [context.id, .unassigned]) { [self] result in
             switch result {
-            case .failure(let error): done("\(error)")
+            case .failure(let error): done(.failure("\(error)"))
             case .success(let positions) where positions.hasOwnTail:
                 // The new binlog would hide this write.
                 let reason = "a client wrote directly to this slave's database"
                 onForeignWrite(reason)
-                done(reason)
+                done(.failure(StepFailure(reason)))
             case .success(let positions): restart(at: positions.slave, done)
             }
         }
@@ -113,19 +114,19 @@ import SystemIO
         var history = journal.history
         history.truncate(to: applied)
         if history.end != applied { history = LogHistory(state: applied.gtid.map { [$0] } ?? []) }
-        context.replicationLog.restartBinlog(after: history) { [self] problem in
+        context.replicationLog.restartBinlog(after: history) { [self] result in
             window.options.omitsBinlog = isPartial && mayOmit
-            if problem == nil {
+            if case .success = result {
                 context.log.info("the database's binlog is complete from here on", ["after": "\(applied)"])
             }
-            done(problem)
+            done(result)
         }
     }
 
-    private func finish(_ problem: String?) {
+    private func finish(_ result: StepResult) {
         let all = waiters
         waiters = []
-        for done in all { done(problem) }
+        for done in all { done(result) }
         if waiters.isEmpty { window.hold(at: nil, by: .binlogRestart) }
     }
 }

@@ -7,7 +7,8 @@ import NodeCore
 import NodeLogging
 package import Replication
 import ReplicationLog
-package import Snapshots
+package import SlaveMachine
+import Snapshots
 
 /// Rebuilds a slave from a snapshot, either to get past a transaction that its database cannot apply or at an
 /// operator's request.
@@ -27,17 +28,17 @@ package import Snapshots
     /// Handles the result of an applier check. `trouble` is nil if the database is applying.
     package func handleApplierCheck(_ trouble: ApplyFailure?) {
         guard let trouble, trouble.isPermanent else {
-            if trouble == nil { snapshot.cancelAutomaticRebuild() }
+            if trouble == nil { snapshot.applyFailureCleared() }
             return
         }
         guard !snapshot.isInProgress else { return }
         switch policy.decide(trouble, nowMs: EventLoop.nowMs()) {
         case .rebuild:
-            let rebuild = SlaveSnapshot.Rebuild(
+            let rebuild = SnapshotMachine.Rebuild(
                 floor: lowestSnapshotPosition(past: trouble.lastApplied),
                 after: trouble.lastApplied
             )
-            if snapshot.begin(rebuild, why: trouble.description) { hasLoggedFutileRebuild = false }
+            if snapshot.begin(rebuild, reason: trouble.description) { hasLoggedFutileRebuild = false }
         case .wait: return
         case .alreadyTried:
             guard !hasLoggedFutileRebuild else { return }
@@ -50,7 +51,7 @@ package import Snapshots
         }
     }
 
-    package func rebuildEnded(_ rebuild: SlaveSnapshot.Rebuild, isInUse: Bool) {
+    package func rebuildEnded(_ rebuild: SnapshotMachine.Rebuild, isInUse: Bool) {
         guard let after = rebuild.after else { return }
         policy.recordRebuild(after: after, isInUse: isInUse, nowMs: EventLoop.nowMs())
         guard isInUse else { return }
@@ -104,7 +105,7 @@ package import Snapshots
     /// Starts a rebuild regardless of the database's contents and of whether it is running.
     package func forceRebuild(_ why: String = "requested by an operator", isAutomatic: Bool = false) throws(ReplyError)
     {
-        if !isAutomatic, snapshot.rebuildRequest == .waiting { return snapshot.skipQueue() }
+        if !isAutomatic, snapshot.machine.rebuildRequest == .waiting { return snapshot.skipQueue() }
         if let explanation = snapshot.progressDescription {
             throw ReplyError(
                 .notReady,
@@ -130,13 +131,13 @@ package import Snapshots
             if case .gone(let reason) = slave.link.state {
                 reason.contains(SnapshotPolicy.unknownTransactionPhrase)
             } else { false }
-        if isForked { slave.replica.hasForkedJournal = true }
+        if isForked { slave.replica.journalForked() }
         if context.directory.state.inDoubtWritesEnd != nil || isForked {
-            slave.rebuildDivergedDatabase(why)
+            slave.databaseDiverged(why)
         } else {
             let applied = slave.replica.isReconciled ? context.appliedPosition.value : .start
             let floor = slave.journal.index.startsAfter.map { max($0, applied) } ?? applied
-            _ = snapshot.begin(SlaveSnapshot.Rebuild(floor: floor, after: nil), why: why)
+            _ = snapshot.begin(SnapshotMachine.Rebuild(floor: floor, after: nil), reason: why)
         }
 
     }

@@ -1,9 +1,11 @@
 package import ClusterModel
 import EventLoop
 import LocalDatabase
+import NodeConfig
 import NodeCore
 import Replication
-package import ReplicationLog
+import ReplicationLog
+package import SlaveMachine
 import Snapshots
 
 /// The conditions under which a slave receives or donates a snapshot.
@@ -60,37 +62,28 @@ extension SlaveRole: SnapshotJoiner {
         return context.appliedPosition.value == .start ? "it has no data yet" : nil
     }
 
-    package func divergedDatabaseReplaced() { replica.hasReplacedDivergedData = true }
-
-    /// Called when a snapshot has replaced the files of a database that was never started.
-    func snapshotReplaced() {
-        replica.isAwaitingSnapshot = false
-        replica.startDatabaseIfAllowed()
-    }
-
-    package var isLogEndKnown: Bool { replica.isLogEndKnown }
-    package var writtenPosition: Position { journal.writtenPosition }
-    package var acknowledgedPosition: JournalMark.AcknowledgedLimit { journal.acknowledgedLimit }
-    /// A slave that is known to differ from the master is no donor, because its snapshot would spread the difference.
-    var knownNodes: [NodeStatus] {
-        let diverged: Set<NodeID> = delegate.divergedNodes
-        return (link.lastHeartbeat?.nodes ?? []).filter { $0.role == .master || !diverged.contains($0.id) }
-    }
-    package func series(of node: NodeStatus) -> ServerSeries? {
-        node.role == .master ? link.masterProfile?.series : link.masterProfile?.slaveSeries[node.id]
-    }
-
-    package var hasRebuildTurn: Bool {
-        link.isJoined && link.masterProfile?.rebuildTurn == .node(context.id)
+    package func divergedDataReplaced() { replica.divergedDataReplaced() }
+    package func snapshotInstalled() { replica.snapshotInstalled() }
+    package func rebuildEnded(_ rebuild: SnapshotMachine.Rebuild, isInUse: Bool) {
+        rebuilder.rebuildEnded(rebuild, isInUse: isInUse)
     }
     package var masterAddress: NodeAddress? { link.leaderAddress }
 
-    func replaceDatabase(
-        _ work: @escaping @Sendable () throws -> Void,
-        done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
-    ) {
-        context.database.server?.replaceFiles(work, done: done)
+    package var snapshotView: SnapshotView {
+        var view: SnapshotView = SnapshotView(own: context.id, nowMs: EventLoop.nowMs())
+        // A slave that is known to differ from the master is no donor, because its snapshot would spread the
+        // difference.
+        let diverged: Set<NodeID> = delegate.divergedNodes
+        view.nodes = (link.lastHeartbeat?.nodes ?? []).filter { $0.role == .master || !diverged.contains($0.id) }
+        view.isLogEndKnown = replica.isLogEndKnown
+        view.logEnd = max(journal.writtenPosition, context.appliedPosition.value)
+        if case .upTo(let position) = journal.acknowledgedLimit { view.acknowledged = position }
+        view.hasTurn = link.isJoined && link.masterProfile?.rebuildTurn == .node(context.id)
+        view.lacksSites = !context.hasComparedConfiguration && context.settings.site != NodeSettings.defaultSite
+        view.nodesInOtherSites = Set(view.nodes.map(\.id).filter { !context.isInOwnSite($0) })
+        view.ownSeries = context.database.series
+        view.series = link.masterProfile?.slaveSeries ?? [:]
+        for node in view.nodes where node.role == .master { view.series[node.id] = link.masterProfile?.series }
+        return view
     }
-
-    func reconnectDatabase(_ why: String) { context.database.server?.reconnect(why) }
 }

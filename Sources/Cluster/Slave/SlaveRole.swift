@@ -10,12 +10,13 @@ package import NodeCore
 import NodeLogging
 package import Replication
 package import ReplicationLog
+import SlaveMachine
 package import Snapshots
 import Telemetry
 
 /// The role of a node that follows or looks for a master. It writes the master's events to the journal, from which the
 /// database applies them.
-@LoopActor package final class SlaveRole: FollowingRole {
+@LoopActor package final class SlaveRole: FollowingRole, ReplicaOwner {
     private static let tickIntervalMs = 500
     /// A database with a backlog counts as stalled after this long without progress.
     private static let stallThresholdMs = 3000
@@ -26,11 +27,11 @@ import Telemetry
     package unowned let delegate: any SlaveDelegate
     package let statementRole = Role.slave
     package let replica: Replica
-    package private(set) lazy var snapshot = SlaveSnapshot(context, for: self)
+    package private(set) lazy var snapshot = SlaveSnapshot(context, scope, for: self)
     package private(set) lazy var rebuilder = SlaveRebuilder(self)
     package private(set) lazy var logLossMonitor = LogLossMonitor(self)
     package private(set) lazy var receiver = ReceiverDriver(self, journal)
-    private lazy var scope: RoleScope = RoleScope(context.loop)
+    private(set) lazy var scope: RoleScope = RoleScope(context.loop)
 
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var stalenessTracker = StalenessTracker()
@@ -47,35 +48,7 @@ import Telemetry
         context = host.context
         self.delegate = host
         self.replica = replica
-        replica.reinstallCallbacks()
-        replica.isTakingOver = false
-        replica.prepareDatabase = { [weak self] done in
-            if let self { self.snapshot.finishPendingRestore(done) } else { done(nil) }
-        }
-        replica.onApplyingStarted = { [weak self] done in
-            if let self { self.databaseStartedApplying(done) } else { done(nil) }
-        }
-        replica.onAppliedPositionMoved = { [weak self] in
-            guard let self else { return }
-            self.stalenessTracker.recordApplied(self.context.appliedPosition.value)
-            self.link.reportProgress()
-        }
-        replica.onJournalReset = { [weak self] in self?.receiver.journalWasReset() }
-        replica.onDiverged = { [weak self] in self?.rebuildDivergedDatabase($0) }
-        replica.onApplierChecked = { [weak self] in
-            self?.rebuilder.handleApplierCheck($0)
-            // Report the failure at once, so that the master does not choose this node as its successor.
-            if $0 != nil { self?.link.reportProgress() }
-        }
-        snapshot.onRebuildEnded = { [weak self] in self?.rebuilder.rebuildEnded($0, isInUse: $1) }
-        journal.onBecameDurable = { [weak self] in
-            // Acknowledge to the master first, because a commit waits for it.
-            self?.receiver.journalBecameDurable()
-            self?.replica.journalBecameDurable()
-        }
-        journal.onSynced = { [context] in context.counters.journalSyncTimes.add(microseconds: Int($0 / 1000)) }
-        journal.onCapacityFreed = { [weak self] in self?.receiver.journalDrained() }
-        journal.onWriteFailed = { [weak self] in self?.receiver.journalFailed($0) }
+        replica.serve(self, as: .following)
         if let master { link.follow(master) }
         scheduleTick()
     }
@@ -92,31 +65,56 @@ import Telemetry
         replica.startDatabaseIfAllowed()
         // With an empty journal, the resume position comes from the database, so the link starts only when the database
         // is up.
-        if replica.isLogEndKnown || replica.isAwaitingSnapshot { link.begin() }
+        if replica.isLogEndKnown || replica.machine.awaitsSnapshot { link.begin() }
     }
 
     // MARK: The database
 
-    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
+    package func databaseIsUp(_ done: @escaping @LoopActor (StepResult) -> Void) {
         replica.databaseIsUp(done)
     }
 
-    private func databaseStartedApplying(_ done: @escaping @LoopActor (String?) -> Void) {
+    package func prepareDatabase(_ done: @escaping @LoopActor (StepResult) -> Void) {
+        snapshot.finishPendingRestore(done)
+    }
+
+    package func applyingStarted(ready: @escaping @LoopActor () -> Void) {
         link.begin()
         if !snapshot.isInProgress { receiver.resumeReceiving() }
         // An empty slave would return empty results, so it serves only once it has caught up with its master.
-        guard context.appliedPosition.value == .start else { return done(nil) }
+        guard context.appliedPosition.value == .start else { return ready() }
         let earlier = whenCaughtUp
         whenCaughtUp = {
             earlier?()
-            done(nil)
+            ready()
+        }
+    }
+
+    package func appliedPositionMoved() {
+        stalenessTracker.recordApplied(context.appliedPosition.value)
+        link.reportProgress()
+    }
+
+    package func applierChecked(_ failure: ApplyFailure?) {
+        rebuilder.handleApplierCheck(failure)
+        // Report the failure at once, so that the master does not choose this node as its successor.
+        if failure != nil { link.reportProgress() }
+    }
+
+    package func journalChanged(_ change: JournalChange) {
+        switch change {
+        case .grew: break
+        case .becameDurable: receiver.journalBecameDurable()
+        case .drained: receiver.journalDrained()
+        case .wasReset: receiver.journalWasReset()
+        case .failed(let problem): receiver.journalFailed(problem)
         }
     }
 
     package func databaseFailed(_ why: String) -> Bool {
         if snapshot.databaseFailed(why) { return true }
         if context.directory.state.inDoubtWritesEnd != nil {
-            rebuildDivergedDatabase("its database can't roll back the writes that only it has: \(why.prefix(300))")
+            databaseDiverged("its database can't roll back the writes that only it has: \(why.prefix(300))")
             return true
         }
         // A voter with a private database keeps voting and receiving the log even if that database does not start.
@@ -127,13 +125,13 @@ import Telemetry
     }
 
     /// Schedules a rebuild, because the database contains transactions that the cluster does not have.
-    package func rebuildDivergedDatabase(_ why: String) {
+    package func databaseDiverged(_ why: String) {
         context.log.logAndAudit(
             "this node's database parted from the cluster; it is built again from a snapshot",
             ["why": why],
             as: .error
         )
-        snapshot.forceSnapshot(why)
+        snapshot.databaseDiverged(why)
         considerSnapshot()
     }
 

@@ -1,4 +1,5 @@
 import BinlogFormat
+import ClusterModel
 import DataDirectory
 import EventLoop
 import LocalDatabase
@@ -53,13 +54,13 @@ import Telemetry
     }
 
     /// Takes over the indexes that a crash has left. Call this before the database applies anything.
-    func recover(_ done: @escaping @LoopActor (String?) -> Void) {
+    func recover(_ done: @escaping @LoopActor (StepResult) -> Void) {
         do throws(SystemError) {
             names = try TextFile.read(listPath)?.split(separator: "\n").compactMap(TableMap.Name.init(fileText:)) ?? []
         } catch {
-            return done("\(listPath) can't be read: \(error)")
+            return done(.failure("\(listPath) can't be read: \(error)"))
         }
-        dropAll(waitSeconds: 1) { done(nil) }
+        dropAll(waitSeconds: 1) { done(.succeeded) }
     }
 
     /// Adds those indexes that the database can add at once. They stay until `dropAll` is called.

@@ -160,7 +160,7 @@ import SystemIO
 
     // MARK: Requirements that apply only to data nodes
 
-    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) { done(nil) }
+    package func databaseIsUp(_ done: @escaping @LoopActor (StepResult) -> Void) { done(.succeeded) }
     package func databaseIsDown() {}
     package func databaseFailed(_ why: String) -> Bool { false }
     package func linkArrived(_ channel: Channel, rest: [UInt8]) { delegate.refuseLink(channel, of: "witness") }

@@ -14,14 +14,17 @@ import NodeLogging
     private static let listedDatabasesMax = 5
 
     private let context: NodeContext
+    private let scope: RoleScope
     private var currentLoad: SnapshotLoad?
     /// Incremented to invalidate the callbacks of earlier loads.
     private var loadGeneration = 0
     private var isOriginRecorded = false
-    private var retryTimer: TimerID?
     private var failedLoadCount: Int = 0
 
-    package init(_ context: NodeContext) { self.context = context }
+    init(_ context: NodeContext, _ scope: RoleScope) {
+        self.context = context
+        self.scope = scope
+    }
 
     private func externalFiles() throws(MariaDBServerError) -> ExternalFiles {
         try ExternalFiles(directory: context.directory.path)
@@ -31,36 +34,36 @@ import NodeLogging
 
     /// Determines whether the external server's databases came from this cluster. Call after connecting, if no load is
     /// pending.
-    func determineOrigin(_ done: @escaping @LoopActor (String?) -> Void) {
+    func determineOrigin(_ done: @escaping @LoopActor (StepResult) -> Void) {
         do {
             let files = try externalFiles()
             try files.discardSpool()
-            guard try files.readOrigin() != .cluster else { return done(nil) }
+            guard try files.readOrigin() != .cluster else { return done(.succeeded) }
             context.database.contents.listUserDatabases { [weak self] result in
                 do {
                     let names = try result.get()
                     if names.isEmpty { try files.storeOrigin(.cluster) }
-                    guard !names.isEmpty, let self else { return done(nil) }
+                    guard !names.isEmpty, let self else { return done(.succeeded) }
                     self.markForeignIfNoGTIDs(files, done)
                 } catch {
-                    done("its databases could not be listed: \(error)")
+                    done(.failure("its databases could not be listed: \(error)"))
                 }
             }
         } catch {
-            done("\(error)")
+            done(.failure("\(error)"))
         }
     }
 
     /// Records that the server's databases did not come from the cluster if the server has neither replicated nor
     /// logged a transaction.
-    private func markForeignIfNoGTIDs(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
+    private func markForeignIfNoGTIDs(_ files: ExternalFiles, _ done: @escaping @LoopActor (StepResult) -> Void) {
         context.database.readPositions { result in
             do {
                 let found = try result.get()
                 if !found.hasReplicated, !found.hasLogged { try files.storeOrigin(.own) }
-                done(nil)
+                done(.succeeded)
             } catch {
-                done("its GTID position could not be read: \(error)")
+                done(.failure("its GTID position could not be read: \(error)"))
             }
         }
     }
@@ -78,25 +81,27 @@ import NodeLogging
         }
     }
 
-    /// Calls `done` with the reason the server's contents must not be replaced, or with nil if they may be.
-    func checkReplaceable(_ done: @escaping @LoopActor (String?) -> Void) {
+    /// Fails with the reason why the server's contents must not be replaced, if they must not.
+    func checkReplaceable(_ done: @escaping @LoopActor (StepResult) -> Void) {
         context.database.contents.listUserDatabases { [weak self] result in
             guard let self else { return }
             do {
                 let names = try result.get()
-                guard !names.isEmpty, try self.externalFiles().readOrigin() != .cluster else { return done(nil) }
+                guard !names.isEmpty, try self.externalFiles().readOrigin() != .cluster else { return done(.succeeded) }
                 let some =
                     names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ")
                     + (names.count > Self.listedDatabasesMax ? ", …" : "")
                 done(
-                    """
-                    the external database holds databases that are not known to be this cluster's (\(some)), and a \
-                    snapshot would replace them: move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, \
-                    "Loading a slave by hand")
-                    """
+                    .failure(
+                        """
+                        the external database holds databases that are not known to be this cluster's (\(some)), and a \
+                        snapshot would replace them: move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, \
+                        "Loading a slave by hand")
+                        """
+                    )
                 )
             } catch {
-                done("the external server's databases can't be listed: \(error)")
+                done(.failure("the external server's databases can't be listed: \(error)"))
             }
         }
     }
@@ -109,32 +114,37 @@ import NodeLogging
     func markLoadPending(_ position: Position) throws(MariaDBServerError) { try externalFiles().beginLoad(position) }
     package func markLoadComplete() throws(MariaDBServerError) { try externalFiles().completeLoad() }
 
-    /// Replaces the server's databases with the snapshot's, starting from scratch. `done` receives an error message or
-    /// nil.
-    package func load(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
+    /// Replaces the server's databases with the snapshot's, starting from scratch.
+    package func load(_ position: Position, _ done: @escaping @LoopActor (StepResult) -> Void) {
         cancelLoad()
         let number = loadGeneration
         let wait: Int = failedLoadCount == 0 ? 0 : Self.backoff.delayMs(afterFailures: failedLoadCount)
         failedLoadCount += 1
-        retryTimer = context.loop.after(milliseconds: wait) { [weak self] in
+        scope.after(milliseconds: wait) { [weak self] in
             guard let self, self.loadGeneration == number else { return }
             self.context.log.notice("loading the snapshot into the database", ["position": "\(position)"])
             self.context.database.contents.dropAllDatabases(if: { self.loadGeneration == number }) { result in
                 guard self.loadGeneration == number else { return }
-                if case .failure(let error) = result { done("\(error)") } else { self.startLoad(number, done) }
+                if case .failure(let error) = result {
+                    done(.failure("\(error)"))
+                } else {
+                    self.startLoad(number, done)
+                }
             }
         }
     }
 
-    private func startLoad(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
-        guard loadGeneration == number, let target = context.adminTarget else { return done("the database is down") }
+    private func startLoad(_ number: Int, _ done: @escaping @LoopActor (StepResult) -> Void) {
+        guard loadGeneration == number, let target = context.adminTarget else {
+            return done(.failure("the database is down"))
+        }
         let load = SnapshotLoad(directory: context.directory.path, programs: context.programs, ServerLogin(target)) {
             [weak self] problem in
             LoopActor.post {
                 guard let self, self.loadGeneration == number else { return }
                 self.currentLoad = nil
                 if problem == nil { self.failedLoadCount = 0 }
-                done(problem.map { "\($0)" })
+                done(problem.map { .failure("\($0)") } ?? .succeeded)
             }
         }
         currentLoad = load
@@ -143,7 +153,6 @@ import NodeLogging
 
     package func cancelLoad() {
         loadGeneration += 1
-        context.loop.cancel(retryTimer)
         currentLoad?.cancel()
         currentLoad = nil
     }

@@ -2,6 +2,7 @@ import ClusterModel
 import EventLoop
 import NodeCore
 import NodeLogging
+import SlaveMachine
 import Telemetry
 
 /// Records in the audit log why a slave took a snapshot and how long it took.
@@ -21,7 +22,24 @@ import Telemetry
     var lastAbandonReason: String?
     var lastAbandonedMs = 0
 
-    mutating func recordStart(_ why: String) {
+    mutating func record(_ report: SnapshotMachine.Report) {
+        switch report {
+        case .notReplaceable(let reason): context.log.error("no snapshot is taken", ["why": reason])
+        case .began(let reason): recordStart(reason)
+        case .donorSkipped(let donor, let reason):
+            context.log.warning(
+                "the donor provided no snapshot; trying the next one",
+                ["from": donor.donorDescription, "why": reason]
+            )
+        case .attemptFailed(let reason, let retryMs): recordFailedAttempt(reason, retryMs: retryMs)
+        case .fetched(let node): donor = node
+        case .completed(let position): recordCompletion(at: position)
+        case .cancelled: context.log.notice("the database applies again, so no snapshot is taken")
+        case .abandoned(let reason): recordAbandoned(reason)
+        }
+    }
+
+    private mutating func recordStart(_ why: String) {
         let isAgain = lastAbandonReason != nil && EventLoop.nowMs() - lastAbandonedMs < Self.sameIncidentWindowMs
         startTimeAndReason = (EventLoop.nowMs(), why)
         hasFailedAttempt = false
@@ -30,7 +48,7 @@ import Telemetry
         context.log.logAndAudit("taking a snapshot", ["why": why])
     }
 
-    mutating func recordAbandoned(_ why: String) {
+    private mutating func recordAbandoned(_ why: String) {
         let event = "there is no snapshot to be had"
         context.counters.failedSnapshotCount += 1
         context.log.error(event, ["why": why])
@@ -45,7 +63,7 @@ import Telemetry
 
     private var elapsedMs: Int? { startTimeAndReason.map { EventLoop.nowMs() - $0.atMs } }
 
-    mutating func recordFailedAttempt(_ why: String, retryMs: Int) {
+    private mutating func recordFailedAttempt(_ why: String, retryMs: Int) {
         if !hasFailedAttempt {
             AuditLog.shared.addEvent("the snapshot broke off; it is tried until it is whole, and the log tells why", [])
         }
@@ -54,7 +72,7 @@ import Telemetry
         context.log.warning("the snapshot broke off; retrying", ["why": why, "retry_ms": "\(retryMs)"])
     }
 
-    mutating func recordCompletion(at position: Position) {
+    private mutating func recordCompletion(at position: Position) {
         if let elapsedMs { context.counters.snapshotReceiveTimes.add(microseconds: elapsedMs * 1000) }
         context.log.logAndAudit(
             "the snapshot is in use",

@@ -7,7 +7,8 @@ import NodeConfig
 package import NodeCore
 import NodeLogging
 import PeerTransport
-package import Replication
+import Replication
+package import SlaveMachine
 
 /// One attempt to fetch a snapshot from one donor: connects and streams the data into the restore until it completes or
 /// fails.
@@ -22,14 +23,7 @@ package import Replication
         case preparing
     }
 
-    package enum Outcome {
-        /// The snapshot is complete and on disk, alongside the existing database.
-        case ready(Position, SnapshotKind)
-        /// Another attempt may succeed.
-        case failed(String)
-        /// The donor cannot provide a snapshot, now or later.
-        case refused(String)
-    }
+    package typealias Outcome = SnapshotMachine.FetchOutcome
 
     private static let connectTimeoutMs = 3000
     /// The limit on bytes queued for the disk before reading from the link pauses.
@@ -238,12 +232,5 @@ package import Replication
     private func closeChannel() {
         channel?.close()
         channel = nil
-    }
-}
-
-extension NodeStatus {
-    /// A phrase naming this node as a snapshot donor.
-    var donorDescription: String {
-        role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)"
     }
 }

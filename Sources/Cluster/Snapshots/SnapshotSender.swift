@@ -75,10 +75,11 @@ extension StreamHash: StreamDigest {}
     /// Starts the copy once this sender is first in the queue.
     package func begin() {
         guard let donor = server.donor.replicaToCopy, server.refusal(kind) == nil else { return startCopy() }
-        donor.completeBinlog { [weak self] problem in
+        donor.completeBinlog { [weak self] result in
             guard let self, !self.isClosed else { return }
             let hasIndex = self.context.database.mayHaveTemporaryIndex.isSet
-            let problem = problem ?? (hasIndex ? "a reader keeps it from dropping a temporary index" : nil)
+            let problem: StepFailure? =
+                result.failure ?? (hasIndex ? "a reader keeps it from dropping a temporary index" : nil)
             if let problem { self.fail("the donor can't be copied now: \(problem)") } else { self.startCopy() }
         }
     }

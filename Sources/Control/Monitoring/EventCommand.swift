@@ -1,3 +1,4 @@
+import ClusterModel
 import DataDirectory
 import EventLoop
 import JSONCoding
@@ -58,9 +59,9 @@ import Telemetry
             input: incident.json.encodedBytes + [0x0a],
             log: folder + "/events.log",
             milliseconds: settings.hookTimeoutMs
-        ) { [self] problem in
+        ) { [self] result in
             LoopActor.post { [self] in
-                if let problem { recordFailure(incident, problem) }
+                if let failure = result.failure { recordFailure(incident, failure.description) }
                 queuedIncidents.removeFirst()
                 runNextCommand()
             }

@@ -8,7 +8,7 @@ package import EventLoop
     var statementRole: Role { get }
 
     /// Configures the database for the role. `done` receives an error message, or nil once clients may be served.
-    func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void)
+    func databaseIsUp(_ done: @escaping @LoopActor (StepResult) -> Void)
     func databaseIsDown()
     /// Called when the database cannot start. Returns true if the role handles the failure, and false if the node must
     /// exit.

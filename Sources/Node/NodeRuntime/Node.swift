@@ -22,6 +22,7 @@ import Replication
 import ReplicationLog
 import SessionRuntime
 import Slave
+import SlaveMachine
 import Snapshots
 import StatementGate
 import SystemIO
@@ -297,9 +298,9 @@ extension Node: SessionHost, SessionDelegate {
             context.loop.after(milliseconds: Self.binlogRetryMs) { [self] in prepareBinlog(untilMs: untilMs, done) }
             return
         }
-        slave.replica.completeBinlog { problem in
+        slave.replica.completeBinlog { result in
             done(
-                problem.map {
+                result.failure.map {
                     ReplyError(.notReady, "this slave can't start its binlog now: \($0); try again, or ask the master")
                 }
             )
@@ -399,7 +400,7 @@ extension Node: SlaveDelegate {
     var masterDescription: String { roles.masterDescription }
     func install(members text: String, isFromMaster: Bool) { members.install(text, isFromMaster: isFromMaster) }
     func caughtUpWithLeader() { roles.caughtUpWithMaster() }
-    var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.rebuildRequest ?? .idle }
+    var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.machine.rebuildRequest ?? .idle }
     var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
     var differencesText: String? { verifier.knownDifferences.abridgedText }
     var mismatchedTable: String? { roles.current.slave?.replica.mismatchedTable }

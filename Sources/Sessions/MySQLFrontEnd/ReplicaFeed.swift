@@ -92,9 +92,9 @@ final class ReplicaFeed: BinlogRelayOwner {
                 }
             }
             return channel.isOpen && !channel.isOutputFull
-        } ended: { [unowned self] problem in
+        } ended: { [unowned self] result in
             retainedDump = nil
-            if let problem {
+            if let problem = result.failure {
                 return end(
                     ReplyError(
                         number: 1236,

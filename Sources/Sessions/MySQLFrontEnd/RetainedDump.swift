@@ -1,3 +1,4 @@
+import ClusterModel
 import Digests
 import Dispatch
 import EventLoop
@@ -15,20 +16,20 @@ final class RetainedDump {
     private let events: RetainedEvents
     private let sendsAnnotations: Bool
     private let send: ([[UInt8]]) -> Bool
-    private let ended: (String?) -> Void
+    private let ended: (StepResult) -> Void
     private var filter = DumpFilter()
     private var heldAnnotation: [UInt8]?
     private var isReading: Bool = false
 
     /// - Parameters:
     ///   - send: returns false to pause until `resume()`.
-    ///   - ended: receives the reason for a failure, or nil at the end of the file.
+    ///   - ended: is called after a failure, or at the end of the file.
     init(
         _ loop: EventLoop,
         _ events: RetainedEvents,
         sendsAnnotations: Bool,
         send: @escaping ([[UInt8]]) -> Bool,
-        ended: @escaping (String?) -> Void
+        ended: @escaping (StepResult) -> Void
     ) {
         self.loop = loop
         self.events = events
@@ -46,8 +47,8 @@ final class RetainedDump {
 
     private func handle(_ result: Result<[UInt8], any Error>) {
         switch result {
-        case .failure(let error): ended("\(error)")
-        case .success(let bytes) where bytes.isEmpty: ended(nil)
+        case .failure(let error): ended(.failure("\(error)"))
+        case .success(let bytes) where bytes.isEmpty: ended(.succeeded)
         case .success(let bytes):
             let hasRoom = send(payloads(of: bytes))
             isReading = false

@@ -163,22 +163,24 @@ import SystemIO
 
     /// Replaces the binlog of a stopped replica by an empty one that continues `history`, and is complete from there
     /// on.
-    package func restartBinlog(after history: LogHistory, done: @escaping @LoopActor (String?) -> Void) {
+    package func restartBinlog(after history: LogHistory, done: @escaping @LoopActor (StepResult) -> Void) {
         // The server numbers its next file after the highest one in the directory. A reader's former coordinates thus
         // never name a new file.
         let numbers = ((try? DiskFile.names(in: binlogDirectory)) ?? []).compactMap {
             Int($0.trimmingPrefix("binlog."))
         }
         let placeholder = "\(binlogDirectory)/binlog.\((numbers.max() ?? 0) + 1)"
-        if mknod(placeholder, S_IFREG | 0o600, 0) != 0 { return done("\(SystemError("mknod \(placeholder)"))") }
+        if mknod(placeholder, S_IFREG | 0o600, 0) != 0 {
+            return done(.failure("\(SystemError("mknod \(placeholder)"))"))
+        }
         database.restartBinlog(state: history.gtidState.suffix(JournalFiles.headerWritersMax)) { [self] result in
             unlink(placeholder)
             do {
                 try result.get()
                 try directory.store(hasPartialBinlog: false)
-                done(nil)
+                done(.succeeded)
             } catch {
-                done("\(error)")
+                done(.failure("\(error)"))
             }
         }
     }

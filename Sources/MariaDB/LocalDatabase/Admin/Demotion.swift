@@ -17,11 +17,10 @@ import MariaDBConnector
         _ database: LocalDatabase,
         at position: Position,
         serverID: UInt32,
-        done: @escaping @LoopActor (String?) -> Void
+        done: @escaping @LoopActor (StepResult) -> Void
     ) {
-        guard let target = database.administratorTarget, case let loop = database.loop else {
-            return done("it is down")
-        }
+        guard let target = database.administratorTarget else { return done(.failure("it is down")) }
+        let loop: EventLoop = database.loop
         let requireNoWrite: String = """
             IF @@GLOBAL.gtid_binlog_pos <> '\(position.gtid?.description ?? "")' \
             THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'it has a write that a quorum may lack'; END IF
@@ -47,20 +46,21 @@ import MariaDBConnector
             BinlogAdmin.flushStatements + RequiredSettings.durabilitySettings(isMaster: false).map(\.setGlobalSQL)
         let connection: ControlConnection = ControlConnection(loop, isLogged: false)
         connection.setTarget(target)
-        var pending: (@LoopActor (String?) -> Void)? = done
-        func finish(_ problem: String?) {
-            pending.take()?(problem)
+        var pending: (@LoopActor (StepResult) -> Void)? = done
+        func finish(_ result: StepResult) {
+            pending.take()?(result)
             connection.setTarget(nil)
         }
-        loop.after(milliseconds: timeoutMs) { finish("its sessions did not end within \(timeoutMs) ms") }
+        loop.after(milliseconds: timeoutMs) { finish(.failure("its sessions did not end within \(timeoutMs) ms")) }
         connection.queryInOrder(block + ["XA RECOVER"]) { result in
-            if case .failure(let error) = result { return finish(error.messageText) }
-            // One that has changed nothing is in no log. Only a restart forgets it, and its XID would stop the replica.
+            if case .failure(let error) = result { return finish(.failure(StepFailure(error.messageText))) }
+            // A prepared XA transaction without changes is in no log. Only a restart forgets it, and its XID would stop
+            // the replica.
             guard case .success(let rows) = result, rows.last?.isEmpty == true else {
-                return finish("it has a prepared XA transaction")
+                return finish(.failure("it has a prepared XA transaction"))
             }
             connection.runInOrder(release + settle) { result in
-                if case .failure(let error) = result { finish(error.messageText) } else { finish(nil) }
+                finish(result.mapError { StepFailure($0.messageText) })
             }
         }
     }

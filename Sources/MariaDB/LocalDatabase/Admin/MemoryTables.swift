@@ -14,7 +14,7 @@ import SchemaCatalog
 ///   (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
     /// Receives the reason why the slaves have not got a table's rows, or nil.
-    private typealias Completion = @LoopActor (String?) -> Void
+    private typealias Completion = @LoopActor (StepResult) -> Void
 
     private static let retryDelayMs = 5000
     /// A short delay lets one round serve several nodes that restart at the same time.
@@ -127,19 +127,19 @@ import SchemaCatalog
     private func send(_ tables: ArraySlice<SchemaObject>, failed: [ObjectName: String]) {
         guard let table = tables.first, isServingMaster() else { return finishRound(failed) }
         let copy: MemoryTableCopy = MemoryTableCopy(of: table.name)
-        let next: Completion = { [weak self] problem in
+        let next: Completion = { [weak self] result in
             var failed: [ObjectName: String] = failed
-            failed[table.name] = problem
+            failed[table.name] = result.failure?.description
             self?.send(tables.dropFirst(), failed: failed)
         }
         if table.name == MemoryTableCopy.copy {
             // An earlier master has stopped in the middle of a copy.
-            connection.query(MemoryTableCopy.dropSQL) { _ in next(nil) }
+            connection.query(MemoryTableCopy.dropSQL) { _ in next(.succeeded) }
         } else if let obstacle = Self.obstacles.first(where: { table.traits.contains($0.trait) }) {
             connection.query(copy.firstRowSQL(withHistory: table.traits.contains(.versioned))) {
                 [hasSlaveRestarted] result in
                 let isEmpty: Bool = (try? result.get())?.rows.isEmpty == true
-                next(hasSlaveRestarted && !isEmpty ? obstacle.problem : nil)
+                next(hasSlaveRestarted && !isEmpty ? .failure(StepFailure(obstacle.problem)) : .succeeded)
             }
         } else {
             lock(copy, done: next)
@@ -150,17 +150,17 @@ import SchemaCatalog
         lockConnection.queryInOrder(["SELECT CONNECTION_ID()"] + copy.lockSQL) { [weak self] result in
             switch result {
             case .success(let rows): self?.run(copy, lockHolder: UInt64(rows[0][0][0] ?? "") ?? 0, done: done)
-            case .failure(let error): done("\(error)")
+            case .failure(let error): done(.failure("\(error)"))
             }
         }
     }
 
     private func run(_ copy: MemoryTableCopy, lockHolder: UInt64, done: @escaping Completion) {
         connection.query(MemoryTableCopy.block(copy.steps(lockHolder: lockHolder))) { [weak self] result in
-            self?.unlock(lockHolder) { lockProblem in
-                guard case .failure(let error) = result else { return done(lockProblem) }
-                guard let self, self.isServingMaster() else { return done("\(error)") }
-                self.connection.query(copy.cleanupSQL) { _ in done("\(error)") }
+            self?.unlock(lockHolder) { unlocked in
+                guard case .failure(let error) = result else { return done(unlocked) }
+                guard let self, self.isServingMaster() else { return done(.failure("\(error)")) }
+                self.connection.query(copy.cleanupSQL) { _ in done(.failure("\(error)")) }
             }
         }
     }
@@ -169,7 +169,7 @@ import SchemaCatalog
     private func unlock(_ lockHolder: UInt64, done: @escaping Completion) {
         lockConnection.queryInOrder(["UNLOCK TABLES", "SELECT CONNECTION_ID()"]) { result in
             let isSameConnection: Bool = (try? result.get())?[1] == [["\(lockHolder)"]]
-            done(isSameConnection ? nil : "its lock was lost")
+            done(isSameConnection ? .succeeded : .failure("its lock was lost"))
         }
     }
 

@@ -1,3 +1,4 @@
+package import ClusterModel
 import Glibc
 package import SystemIO
 
@@ -6,21 +7,22 @@ package enum BoundedCommand {
     /// - Parameters:
     ///   - input: the standard input, limited to the pipe's capacity of 64 KiB.
     ///   - log: the path of the file that receives the output.
-    ///   - done: called on any thread with an error message, or nil on success.
+    ///   - done: called on any thread.
     package static func run(
         _ command: ProcessCommand,
         input: [UInt8],
         log: String,
         milliseconds: Int,
-        done: @escaping @Sendable (String?) -> Void
+        done: @escaping @Sendable (StepResult) -> Void
     ) {
-        SystemThread.run(failed: { done("\($0)") }) { () throws(MariaDBServerError) in
+        SystemThread.run(failed: { done(.failure("\($0)")) }) { () throws(MariaDBServerError) in
             let pipe: PipeEnd = try filledPipe(input)
             defer { pipe.close() }
             let child: ChildProcess = try System.start(command, input: pipe.descriptor, log: try ServerLog(path: log))
             let hasEnded: Bool = child.wait(stop: nil, untilMs: MonotonicClock.nowMs() + UInt64(milliseconds)) == .exit
             let exit: ProcessExit = child.terminate(graceMs: 0)
-            done(!hasEnded ? "it was killed after \(milliseconds) ms" : exit.isSuccess ? nil : "it \(exit)")
+            guard hasEnded else { return done(.failure("it was killed after \(milliseconds) ms")) }
+            done(exit.isSuccess ? .succeeded : .failure("it \(exit)"))
         }
     }
 

@@ -102,14 +102,10 @@ import Telemetry
                 }
             case .inspect: inspector.get { done(.success(.table($0.table))) }
             case .reach(let address):
-                nodeInspector.reach(address) { reason in
-                    done(
-                        .success(
-                            .presented(
-                                .fields([.text("reached", reason == nil ? "yes" : "no"), .text("why", reason ?? "-")])
-                            )
-                        )
-                    )
+                nodeInspector.reach(address) { result in
+                    let reason: String? = result.failure?.description
+                    let isReached: String = reason == nil ? "yes" : "no"
+                    done(.success(.presented(.fields([.text("reached", isReached), .text("why", reason ?? "-")]))))
                 }
             case .createToken(let seconds):
                 done(.success(try tokens.create(lifetimeSeconds: seconds, isForGateways: false)))

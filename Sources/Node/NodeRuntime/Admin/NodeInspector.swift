@@ -25,16 +25,16 @@ import SystemIO
     let tester: RepositoryTester
     let address: @LoopActor (Member) -> NodeAddress
 
-    /// `done` receives the reason why no connection could be opened, or nil if one could.
-    func reach(_ target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
+    /// Succeeds if a connection can be opened.
+    func reach(_ target: NodeAddress, _ done: @escaping @LoopActor (StepResult) -> Void) {
         // The first lookup of a name can take longer than a connection may, and would then look like a closed port.
         HostAddresses.shared.resolve(target.host, .lookUpFirst, on: context.loop) { answer in
-            if case .failure(let error) = answer { return done(error.reason) }
+            if case .failure(let error) = answer { return done(.failure(StepFailure(error.reason))) }
             connect(to: target, done)
         }
     }
 
-    private func connect(to target: NodeAddress, _ done: @escaping @LoopActor (String?) -> Void) {
+    private func connect(to target: NodeAddress, _ done: @escaping @LoopActor (StepResult) -> Void) {
         // The closure keeps the dialer until it has finished.
         var dialer: Dialer?
         dialer = Dialer(
@@ -45,8 +45,10 @@ import SystemIO
             timeoutMs: Self.connectTimeoutMs
         ) { _, result in
             _ = dialer.take()
-            do throws(SystemError) { close(try result.get()) } catch { return done(error.reason) }
-            done(nil)
+            do throws(SystemError) { close(try result.get()) } catch {
+                return done(.failure(StepFailure(error.reason)))
+            }
+            done(.succeeded)
         }
     }
 
@@ -57,9 +59,9 @@ import SystemIO
         guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
         for member in others {
             let target: NodeAddress = address(member)
-            connect(to: target) { reason in
-                facts[.unreachable, "\(member.id)"] = reason
-                if reason != nil { facts[.unreachableAddress, "\(member.id)"] = target.description }
+            connect(to: target) { result in
+                facts[.unreachable, "\(member.id)"] = result.failure?.description
+                if result.failure != nil { facts[.unreachableAddress, "\(member.id)"] = target.description }
                 pendingCount -= 1
                 if pendingCount == 0 { addMachineFacts(to: facts, done) }
             }

@@ -118,8 +118,8 @@ import SystemIO
                 "its database is external, and takes no options from the node; use SET GLOBAL"
             )
         }
-        check(options, in: settings.database, isForced: change.isForced) { problem in
-            done(problem.map { .failure(ReplyError(.badRequest, $0)) } ?? .success(.settings(report)))
+        check(options, in: settings.database, isForced: change.isForced) { result in
+            done(result.map { .settings(report) }.mapError { ReplyError(.badRequest, $0.description) })
         }
     }
 
@@ -127,7 +127,7 @@ import SystemIO
         _ options: [DatabaseOption],
         in settings: DatabaseSettings,
         isForced: Bool,
-        done: @escaping @LoopActor (String?) -> Void
+        done: @escaping @LoopActor (StepResult) -> Void
     ) {
         var database: DatabaseSettings = settings
         // The node's own value of an option may hide the cluster's now, but may be removed later.
@@ -137,29 +137,32 @@ import SystemIO
         context.loop.run(on: Self.checkQueue) { [database] in
             DatabaseOptionCheck(database, fullNames: options.map(\.name))
         } done: { [context] outcome in
-            if case .unchecked(let reason) = outcome { return done("mariadbd cannot check it: \(reason)") }
+            if case .unchecked(let reason) = outcome { return done(.failure("mariadbd cannot check it: \(reason)")) }
             if case .rejected(let errors) = outcome {
                 let hint: String =
                     errors.contains { $0.contains("unknown variable") }
                     ? "; a variable without an option is set with SET GLOBAL" : ""
-                return done("mariadbd refuses it: \(Set(errors.prefix(3)).sorted().joined(separator: "; "))\(hint)")
+                return done(
+                    .failure("mariadbd refuses it: \(Set(errors.prefix(3)).sorted().joined(separator: "; "))\(hint)")
+                )
             }
             let doubts: [String] =
                 isForced
                 ? []
                 : options.flatMap { outcome.doubts(about: $0, memoryBytes: memoryBytes, diskFreeBytes: diskFreeBytes) }
             guard doubts.isEmpty else {
-                return done(doubts.joined(separator: "; ") + "; give another value, or --force")
+                return done(.failure("\(doubts.joined(separator: "; ")); give another value, or --force"))
             }
-            guard let zone = options[DatabaseOption.timeZone], context.database.isUp else { return done(nil) }
+            guard let zone = options[DatabaseOption.timeZone], context.database.isUp else { return done(.succeeded) }
             context.database.control.knowsTimeZone(zone) { isKnown in
+                guard isKnown == false else { return done(.succeeded) }
                 done(
-                    isKnown == false
-                        ? """
+                    .failure(
+                        """
                         its database does not know the time zone \(zone); load the zones with mariadb-tzinfo-to-sql, \
                         or give an offset
                         """
-                        : nil
+                    )
                 )
             }
         }

@@ -209,13 +209,13 @@ import SessionRuntime
     /// - Parameter position: in a planned change, the end of the log that a quorum has.
     func fence(keepingServerAt position: Position?) {
         guard let position else { return database.server?.halt(killing: true) ?? () }
-        Demotion.run(database, at: position, serverID: WriterID.nonMasterServerID(context.id)) { [self] problem in
+        Demotion.run(database, at: position, serverID: WriterID.nonMasterServerID(context.id)) { [self] result in
             guard !context.isStopping, node.roles.isFencingDatabase else { return }
-            guard let problem else {
+            guard let failure = result.failure else {
                 database.pendingDDL?.databaseEnded(cleanly: true)
                 return database.server?.suspend() ?? ()
             }
-            context.log.warning("the former master's database restarts", ["why": problem])
+            context.log.warning("the former master's database restarts", ["why": failure.description])
             fence(keepingServerAt: nil)
         }
     }
@@ -355,8 +355,8 @@ import SessionRuntime
                 case .ready(let position):
                     context.replicationLog.crashRecovery.check(
                         isMaster: role == .master,
-                        done: nextStep { [self] problem in
-                            if let problem { return retryPreparation(problem) }
+                        done: nextStep { [self] result in
+                            if let failure = result.failure { return retryPreparation(failure.description) }
                             guard role == .master else { return handToRole(at: position) }
                             SequenceRepair(database, context.log).run(nextStep { [self] in handToRole(at: position) })
                         }
@@ -372,9 +372,9 @@ import SessionRuntime
         if role == .master { context.appliedPosition.recordPolledPosition(to: position) }
         guard let active = node.roles.current.activeRole else { return retryPreparation("the node has no role yet") }
         tableCheck.runDueChecks()
-        active.databaseIsUp { [self] problem in
+        active.databaseIsUp { [self] result in
             guard node.roles.current.activeRole === active else { return }
-            if let problem { retryPreparation(problem) } else { openForClients() }
+            if let failure = result.failure { retryPreparation(failure.description) } else { openForClients() }
         }
     }
 

@@ -320,17 +320,17 @@ package func runNode(
                 "the first-start scripts did not finish, and this node is no longer master; run the rest on the master"
             )
         }
-        let finish: @Sendable (String?) -> Void = { problem in
+        let finish: @Sendable (StepResult) -> Void = { result in
             LoopActor.post { [self] in
-                if let problem {
-                    if !node.context.isStopping { fail(problem) }
+                if let failure = result.failure {
+                    if !node.context.isStopping { fail(failure.description) }
                 } else {
                     node.reporter.hasFirstStartWork = false
                 }
             }
         }
-        if let code = SystemThread.spawn({ finish(work()) }) {
-            finish("the first-start scripts can't run: \(SystemError("thread", code))")
+        if let code = SystemThread.spawn({ finish(work().map { .failure(StepFailure($0)) } ?? .succeeded) }) {
+            finish(.failure("the first-start scripts can't run: \(SystemError("thread", code))"))
         }
     }
 

@@ -175,7 +175,7 @@ import Telemetry
         SlaveStartup(context: context, snapshots: node.snapshots, fail: { [node] in node.fail($0) }) {
             [self] replica, divergence in
             follow(replica)
-            if let divergence { current.slave?.rebuildDivergedDatabase(divergence) }
+            if let divergence { current.slave?.databaseDiverged(divergence) }
         }.run()
     }
 

@@ -12,6 +12,7 @@ import NodeLogging
 import PeerTransport
 import ReplicationLog
 import Slave
+import SlaveMachine
 import Snapshots
 import SystemIO
 
@@ -136,7 +137,7 @@ import SystemIO
             let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
             let candidacy = Candidacy(
                 isWanted: mayStand || isAsked,
-                hasConsistentLog: fits && slave.snapshot.hasConsistentLog,
+                hasConsistentLog: fits && slave.snapshot.machine.hasConsistentLog(isLogEndKnown: replica.isLogEndKnown),
                 isStopping: context.isStopping
             )
             let defers: Bool =

@@ -75,8 +75,7 @@ import SystemIO
             guard !context.isStopping else { return }
             if let failure { return retryImport(journal, "\(failure)") }
             do {
-                let replica = try Replica(context, journal, snapshots)
-                replica.isAwaitingSnapshot = true
+                let replica = try Replica(context, journal, snapshots, awaitsSnapshot: true)
                 done(replica, "the binlog of its database, which was the master's, can't be read: \(problem)")
             } catch {
                 retryImport(journal, "\(error)")

@@ -10,6 +10,7 @@ import PeerTransport
 import Replication
 import ReplicationLog
 import Slave
+import SlaveMachine
 import SystemIO
 
 /// This node as a party to a split: the facts about its log, and the step with which it gives way to the other side.
@@ -28,7 +29,7 @@ import SystemIO
         case .none: return nil
         case .witness: return LogHistory(isComplete: true)
         case .slave(let slave):
-            return slave.replica.isLogEndKnown || slave.replica.isAwaitingSnapshot ? slave.journal.history : nil
+            return slave.replica.isLogEndKnown || slave.replica.machine.awaitsSnapshot ? slave.journal.history : nil
         case .master(let master):
             var history: LogHistory? = master.logHistory
             history?.truncate(to: master.logEnd)

@@ -382,7 +382,8 @@ struct StatementRunner {
             return proceed()
         }
         let wait: SequenceWait = SequenceWait(scope: scope, lease: lease, keeper: keeper) {
-            if let problem = $0 { failWithoutMarks(statement, problem, stream, lease) } else { proceed() }
+            guard let failure = $0.failure else { return proceed() }
+            failWithoutMarks(statement, failure.description, stream, lease)
         }
         wait.begin(use, isRunning: false)
     }

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
@@ -40,9 +40,8 @@ import NodeLogging
         connection = ControlConnection(context.loop)
     }
 
-    /// Starts the `ClusterUptimeClock` from the latest time in the table. `done` receives an error message, or nil on
-    /// success.
-    package func loadClusterUptime(_ done: @escaping @LoopActor (String?) -> Void) {
+    /// Starts the `ClusterUptimeClock` from the latest time in the table.
+    package func loadClusterUptime(_ done: @escaping @LoopActor (StepResult) -> Void) {
         context.database.control.query(OutcomeTable.latestTimeSQL) { [outcomes] result in
             switch result {
             case .success(let found):
@@ -51,7 +50,7 @@ import NodeLogging
                     wallMs: WallClock.unixTimeMs(),
                     nowMs: EventLoop.nowMs()
                 )
-                done(nil)
+                done(.succeeded)
             // The account of an external database may lack the privileges to create the table. `health` reports that.
             case .failure(let error) where error.isMissingTable:
                 outcomes.uptimeClock = ClusterUptimeClock(
@@ -59,8 +58,8 @@ import NodeLogging
                     wallMs: WallClock.unixTimeMs(),
                     nowMs: EventLoop.nowMs()
                 )
-                done(nil)
-            case .failure(let error): done("cannot read the latest time from ddbnode.outcomes: \(error)")
+                done(.succeeded)
+            case .failure(let error): done(.failure("cannot read the latest time from ddbnode.outcomes: \(error)"))
             }
         }
     }

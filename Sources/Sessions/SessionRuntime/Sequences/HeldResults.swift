@@ -9,8 +9,8 @@ import MySQLProtocol
 /// Most statements end first. The results of a long or large one leave in batches, each after marks that were read
 /// after its last row.
 final class HeldResults: ReplySink {
-    /// Replicates the marks. Its callback receives nil on success, and otherwise the reason.
-    typealias Replication = (@escaping (String?) -> Void) -> Void
+    /// Replicates the marks.
+    typealias Replication = (@escaping (StepResult) -> Void) -> Void
 
     private static let batchDelayMs: Int = 20
 
@@ -64,10 +64,10 @@ final class HeldResults: ReplySink {
         guard !isReplicating, lease.isActive, let replicate else { return }
         isReplicating = true
         if batch.isEmpty { swap(&batch, &later) }
-        replicate { [self] problem in
+        replicate { [self] result in
             isReplicating = false
             guard lease.isActive, let onFailure else { return }
-            if let problem { return isBlocked ? onFailure(problem) : scheduleBatch() }
+            if let failure = result.failure { return isBlocked ? onFailure(failure.description) : scheduleBatch() }
             batch.release(to: client)
             if isEmpty { holdsFileRequest = false }
             scheduleBatch()

@@ -1,3 +1,4 @@
+import ClusterModel
 import LocalDatabase
 import MariaDBConnector
 import SchemaCatalog
@@ -13,8 +14,7 @@ struct SequenceWait {
     let scope: SessionScope
     let lease: ConnectionLease
     let keeper: SequenceWatch.Keeper
-    /// It receives nil on success, and otherwise the reason.
-    let done: (String?) -> Void
+    let done: (StepResult) -> Void
 
     /// - Parameter isRunning: whether the statement still occupies its connection.
     func begin(_ use: SequenceUse, isRunning: Bool) {
@@ -30,8 +30,8 @@ struct SequenceWait {
             keeper(use, reply)
         } done: { (outcome: SequenceWatch.Outcome) in
             switch outcome {
-            case .replicated: done(nil)
-            case .failed(let reason): done(reason)
+            case .replicated: done(.succeeded)
+            case .failed(let reason): done(.failure(StepFailure(reason)))
             case .locked(let sequences):
                 var use: SequenceUse = use
                 use.requested.formUnion(sequences)

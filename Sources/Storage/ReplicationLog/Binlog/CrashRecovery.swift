@@ -1,5 +1,5 @@
 import BinlogFormat
-import ClusterModel
+package import ClusterModel
 import DataDirectory
 import Dispatch
 package import EventLoop
@@ -85,9 +85,9 @@ package import SystemIO
         if isFormerMaster { try database.pendingDDL?.recordDoubt() }
     }
 
-    /// Sets the verdict, once for each start of the database. `done` receives an error message or nil.
-    package func check(isMaster: Bool, done: @escaping @LoopActor (String?) -> Void) {
-        guard isDue else { return done(nil) }
+    /// Sets the verdict, once for each start of the database.
+    package func check(isMaster: Bool, done: @escaping @LoopActor (StepResult) -> Void) {
+        guard isDue else { return done(.succeeded) }
         guard !isMaster, !isFormerMaster else {
             return compare(done) { [self] history, prepared in
                 // The other nodes have dropped these, so no XA statement would ever end them here.
@@ -100,14 +100,16 @@ package import SystemIO
             }
         }
         database.readPositions { [self] result in
-            guard let positions = try? result.get() else { return done("the database's position could not be read") }
-            guard positions.appliedAsReplica < positions.binlogEnd else { return done(nil) }
+            guard let positions = try? result.get() else {
+                return done(.failure("the database's position could not be read"))
+            }
+            guard positions.appliedAsReplica < positions.binlogEnd else { return done(.succeeded) }
             compare(done) { [self] in isBinlogAhead = $0.isAhead(of: $1, after: positions.appliedAsReplica.sequence) }
         }
     }
 
     private func compare(
-        _ done: @escaping @LoopActor (String?) -> Void,
+        _ done: @escaping @LoopActor (StepResult) -> Void,
         _ judge: @escaping @LoopActor (XAHistory, Set<XID>) throws -> Void
     ) {
         let start: Int = startCount
@@ -118,7 +120,7 @@ package import SystemIO
         } done: { [self] history in
             database.xa.listPrepared { [self] prepared in
                 guard start == startCount, let prepared else {
-                    return done("the prepared XA transactions could not be listed")
+                    return done(.failure("the prepared XA transactions could not be listed"))
                 }
                 if case .failure(let error) = history {
                     log.warning(
@@ -127,10 +129,10 @@ package import SystemIO
                     )
                 }
                 do { try judge((try? history.get()) ?? XAHistory(), prepared) } catch {
-                    return done("the node's state can't be stored: \(error)")
+                    return done(.failure("the node's state can't be stored: \(error)"))
                 }
                 isDue = false
-                done(nil)
+                done(.succeeded)
             }
         }
     }

@@ -26,14 +26,6 @@ package final class JournalMark: @unchecked Sendable {
             case .unknown: .unknown
             }
         }
-
-        /// The lowest acceptable position of another slave's snapshot, and whether that position is unknown.
-        package var snapshotPositionMin: (position: Position, isUnknown: Bool) {
-            switch self {
-            case .upTo(let position): (position, false)
-            case .unknown: (.start, true)
-            }
-        }
     }
 
     /// The state of the record when the file was opened.
