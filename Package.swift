@@ -282,10 +282,10 @@ let product: [Target] = [
             "NodeCore", "NodeLogging", "PeerProtocol", "Release030Peers", "Replication", "SystemIO", "TLS", "Telemetry",
         ]
     ),
-    pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"]),
+    pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"], settings: simulated),
     pure("Sources/Cluster/SlaveMachine", ["ClusterModel", "Consensus", "Replication"], settings: simulated),
     pure("Sources/Cluster/BackupMachine", ["ClusterModel"]),
-    pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
+    pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"], settings: simulated),
     pure("Sources/Cluster/Consensus", ["ClusterModel"], settings: simulated),
 
     module(
@@ -412,7 +412,11 @@ let tools: [Target] = [
     ),
     module("Tests/Benchmarks/LoadGeneratorCore", []),
     program("Tests/Simulator/Simulate", ["Simulation"], named: "simulate"),
-    pure("Tests/Simulator/Simulation", ["ClusterModel", "Consensus"], settings: simulated),
+    pure(
+        "Tests/Simulator/Simulation",
+        ["BinlogFormat", "ClusterModel", "Consensus", "GatewayMachine", "PeerProtocol", "Replication", "SlaveMachine"],
+        settings: simulated
+    ),
     program(
         "Tests/Faults/Campaign",
         ["ArgumentParser", "CampaignCore", "ClusterHarness", "ClusterModel"],

@@ -50,6 +50,20 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case configurationNotRead = "configuration-not-read"
     /// A member stores the configuration of a former master.
     case formerMasterConfigures = "former-master-configures"
+    /// A rebuild accepts a snapshot of any age.
+    case snapshotWithoutFloor = "snapshot-without-floor"
+    /// A slave purges its journal without flushing its database.
+    case purgeWithoutFlush = "purge-without-flush"
+    /// After a crash of the machine, a slave resumes behind its binlog instead of its tables.
+    case binlogTrusted = "binlog-trusted"
+    /// A former master's database starts at once, with all of its last writes.
+    case inDoubtWritesKept = "in-doubt-writes-kept"
+    /// A slave continues its journal behind a snapshot, whatever the journal has at that position.
+    case journalNotCompared = "journal-not-compared"
+    /// A master does not repeat the in-sync set on a witness's new link.
+    case witnessNotReminded = "witness-not-reminded"
+    /// A gateway's restart forgets the latest master.
+    case gatewayForgetsMaster = "gateway-forgets-master"
 
     var concernsConfiguration: Bool { [.configurationNotRead, .formerMasterConfigures].contains(self) }
 
@@ -57,7 +71,9 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     var scenario: Scenario {
         if [.nonVoterPromoted, .preferenceIgnored, .acksJudgedAlone].contains(self) { return .sites }
         if self == .logNotRelayed { return .manual }
-        return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self)
+        return [
+            .forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported, .journalNotCompared,
+        ].contains(self)
             ? .forced : .membership
     }
 }

@@ -1,5 +1,6 @@
 import ClusterModel
 import Consensus
+import Replication
 
 extension SimulatedNode {
     var isServing: Bool {
@@ -20,7 +21,7 @@ extension SimulatedNode {
         guard isServing, let leading else { return }
         var floor: Int = 0
         check { floor = $0.told }
-        self.leading?.reads.enqueue(Leading.Read(count: max(leading.watermarkCount, applied), floor: floor))
+        self.leading?.reads.enqueue(Leading.Read(count: max(leading.watermarkCount, database.applied), floor: floor))
         if cluster.chance(50) { sendHeartbeats() } else { answerReads() }
     }
 
@@ -28,7 +29,7 @@ extension SimulatedNode {
         guard let leading else { return }
         let peers = leading.peers.values
         let answered = memberSet.newestMajorityHeartbeat(to: id, sent: leading.reads.lastHeartbeatNumber) { voter in
-            peers.first { $0.member.id == voter }?.ack.heartbeat ?? 0
+            peers.first { $0.member.id == voter }?.ack.lastHeartbeatNumber ?? 0
         }
         for read in self.leading?.reads.releaseReads(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
             check { $0.read(read.count, floor: read.floor, by: name) }

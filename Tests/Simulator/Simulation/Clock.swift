@@ -18,6 +18,12 @@ struct Clock {
         timeUs + max(0, (localMs * 1000 - localUs(timeUs)) * 1000 / permille + 1)
     }
 
+    /// The clock has stood still during this time.
+    mutating func skip(fromUs: Int, toUs: Int) {
+        baseUs = localUs(max(fromUs, sinceUs))
+        sinceUs = toUs
+    }
+
     mutating func change(_ timeUs: Int, permille: Int, leapUs: Int) {
         baseUs = localUs(timeUs) + leapUs
         sinceUs = timeUs

@@ -10,7 +10,12 @@ struct Entry: Equatable {
     /// How long a link takes to pass it.
     var passUs = 0
 
-    var position: Position { Position(GTID(domain: 0, server: server, sequence: sequence)) }
+    var gtid: GTID { GTID(domain: 0, server: server, sequence: sequence) }
+    var position: Position { Position(gtid) }
+}
+
+extension [Entry] {
+    var end: Position { last?.position ?? .start }
 }
 
 /// A node's log on its disk, with who wrote it. A prefix of it is durable.
@@ -21,9 +26,13 @@ struct EntryLog {
     private(set) var durable = 0
     /// Grows when something is cut: a sync that began before says nothing of what came after.
     private(set) var cuts = 0
+    /// The number of entries that the node can no longer read. Only the checks still see them.
+    private(set) var purgedCount: Int = 0
 
     var count: Int { entries.count }
     var end: Position { position(entries.count) }
+    /// The position after which the journal begins, or nil if it is empty.
+    var startsAfter: Position? { purgedCount < count ? position(purgedCount) : nil }
 
     func position(_ count: Int) -> Position { count == 0 ? .start : entries[count - 1].position }
 
@@ -39,7 +48,7 @@ struct EntryLog {
     }
 
     mutating func append(_ entry: Entry) {
-        history.append(GTID(domain: 0, server: entry.server, sequence: entry.sequence))
+        history.append(entry.gtid)
         entries.append(entry)
     }
 
@@ -50,12 +59,22 @@ struct EntryLog {
         cuts += 1
     }
 
+    mutating func purge(upTo count: Int) { purgedCount = max(purgedCount, count) }
+
+    /// Empties the journal, so that it continues a snapshot with these entries.
+    mutating func startOver(after contents: [Entry]) {
+        cut(to: 0)
+        for entry in contents { append(entry) }
+        durable = contents.count
+        purgedCount = contents.count
+    }
+
     mutating func synced(_ count: Int) { durable = max(durable, count) }
 
-    /// What a follower says of itself: from the last entry that its database has applied on.
-    func history(from applied: Int) -> LogHistory {
-        guard applied > 0 else { return history }
-        let first = entries[applied - 1].sequence
+    /// What a follower says of itself: from the last purged entry on.
+    func history(from purgedCount: Int) -> LogHistory {
+        guard purgedCount > 0 else { return history }
+        let first = entries[purgedCount - 1].sequence
         return LogHistory(history.runs.filter { $0.lastSequence >= first }, isComplete: false) ?? history
     }
 }

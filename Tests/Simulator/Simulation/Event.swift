@@ -1,16 +1,19 @@
 import ClusterModel
 import Consensus
+import Replication
 
 /// What can happen. Nodes are named by their place in the cluster's list.
 enum Event {
     case datagram(Datagram, from: Sender, to: Int)
-    case stream(StreamMessage, link: Int, toLeader: Bool)
+    case linkOpened(link: Int)
+    case stream(Frame, link: Int, toLeader: Bool)
     case linkLost(link: Int, atLeader: Bool)
     /// For a node, in one of its lives: a crash ends one, and with it all that was under way.
     case own(OwnEvent, node: Int, life: Int)
     case restarted(node: Int, life: Int)
     case resumed(node: Int, pause: Int)
     case client
+    case gatewayTick
     case fault
     case healed(partition: Int)
     case crash(node: Int, life: Int)
@@ -28,7 +31,8 @@ enum OwnEvent {
     case dial(Int)
     case persisted
     case synced(count: Int, cuts: Int)
-    case applied(count: Int)
+    /// A step of its database or of a snapshot.
+    case step(() -> Void)
     case opened(Epoch, isOpen: Bool)
     case handedOver(Epoch)
     /// The other members were asked for a later epoch, and had their time to answer.
@@ -72,38 +76,4 @@ enum Datagram {
         case .election, .leads, .epochWanted, .record, .configuration: true
         }
     }
-}
-
-/// What goes over the link between a leader and a follower, which dials.
-enum StreamMessage {
-    // From the leader.
-    case welcome(NodeID, by: NodeID, Epoch)
-    /// It leads nobody, or can't let the node in now. It may know who leads.
-    case refused(master: Int?)
-    /// The node was taken out of the cluster.
-    case removed
-    case resume(after: Position?)
-    case entries([Entry])
-    case committed(CommitLimit)
-    case heartbeat(Heartbeat)
-    case members(MemberList)
-    // From the follower.
-    case join(JoinRequest)
-    case history(LogHistory)
-    case ack(Ack)
-}
-
-struct Heartbeat {
-    let number: UInt64
-    /// The end of the leader's log that followers are to have.
-    let position: Position
-    let commitment: CommitLimit
-}
-
-/// How far a follower is.
-struct Ack {
-    var received = Position.start
-    /// The last heartbeat that it heard.
-    var heartbeat: UInt64 = 0
-    var members = MemberSet.unknown.stamp
 }

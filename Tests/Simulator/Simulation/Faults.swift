@@ -5,29 +5,39 @@ extension SimulatedCluster {
     func faultCame() {
         guard !isCalm else { return }
         put(.fault, inUs: random.number(in: weather.faultGapUs))
-        let weights = [
-            weather.crashWeight, weather.pauseWeight, weather.partitionWeight, weather.clockWeight, weather.linkWeight,
-            weather.handOverWeight, weather.reconfigureWeight,
+        let node: SimulatedNode = nodes[random.number(in: 0..<nodes.count)]
+        let victim: SimulatedNode = chance(40) ? leader ?? node : node
+        let faults: [(weight: Int, strike: () -> Void)] = [
+            (weather.crashWeight, victim.crash),
+            (weather.pauseWeight, { victim.pause(forUs: self.random.number(in: 50_000..<1_000_000)) }),
+            (weather.suspendWeight, { self.suspend(victim) }),
+            (weather.partitionWeight, partition),
+            (weather.clockWeight, node.changeClock),
+            (weather.linkWeight, breakSomeLink),
+            (weather.handOverWeight, { self.leader?.handOver() }),
+            (weather.reconfigureWeight, changeMembers),
+            (weather.rebuildWeight, { if node.isRunningSlave { node.snapshot.rebuild() } }),
+            (weather.revertWeight, { self.nodes.first { $0.folder.isWitness && $0.isUp }?.copyOrRevertMachine() }),
+            (gateway == nil ? 0 : weather.crashWeight, { self.gateway?.restart() }),
         ]
-        let sum = weights.reduce(0, +)
+        let sum: Int = faults.reduce(0) { $0 + $1.weight }
         guard sum > 0 else { return }
-        var drawn = random.number(in: 0..<sum)
-        var kind = 0
-        while drawn >= weights[kind] {
-            drawn -= weights[kind]
-            kind += 1
+        var drawn: Int = random.number(in: 0..<sum)
+        for (weight, strike) in faults {
+            guard drawn >= weight else { return strike() }
+            drawn -= weight
         }
-        let node = nodes[random.number(in: 0..<nodes.count)]
-        switch kind {
-        case 0: (chance(40) ? leader ?? node : node).crash()
-        case 1: (chance(40) ? leader ?? node : node).pause(forUs: random.number(in: 50_000..<1_000_000))
-        case 2: partition()
-        case 3: node.changeClock()
-        case 4:
-            if let link = links.indices.suffix(8).randomElement(using: &random) { breakLink(link, noticeUs: 20_000) }
-        case 5: leader?.handOver()
-        default: changeMembers()
+    }
+
+    private func breakSomeLink() {
+        if let link = links.indices.suffix(8).randomElement(using: &random) { breakLink(link, noticeUs: 20_000) }
+    }
+
+    private func suspend(_ node: SimulatedNode) {
+        if options.scenario == .gatewayReads, let gateway, !nodes[gateway.host].isSuspended {
+            gateway.host = node.place
         }
+        node.suspend(forUs: random.number(in: 50_000..<1_500_000))
     }
 
     /// The newest node that thinks it leads.
@@ -62,6 +72,7 @@ extension SimulatedCluster {
     /// A client writes, or reads, at a node that thinks it is the master.
     func clientCame() {
         put(.client, inUs: random.number(in: weather.clientGapUs))
+        if options.scenario == .gatewayReads { gateway?.read() }
         let serving = nodes.filter { $0.isUp && $0.isServing }
         guard let node = serving.randomElement(using: &random) else { return }
         if let forced, !isCalm, !(node.isOnForcedSide ? forced.hasClients.forced : forced.hasClients.other) { return }

@@ -13,6 +13,8 @@ struct Folder {
     var configuration: ClusterConfiguration = ClusterConfiguration()
     /// It leads, or led last: its database may hold what no other node has.
     var wrote = false
+    /// The end of its log when it was last master, until its database has kept or rolled back those writes.
+    var inDoubtWritesEnd: Position?
     /// Others may have had what its database wrote before its disk had it.
     var sentAhead = false
     /// The machine went down since.
@@ -99,10 +101,10 @@ extension SimulatedNode {
 
     /// A disk loses what it had confirmed: of the journal, what the database has not applied.
     func loseTail() {
-        guard cluster.options.scenario == .membership, !folder.isWitness, !folder.wrote, applied < log.durable,
+        guard cluster.options.scenario == .membership, !folder.isWitness, !folder.wrote, database.applied < log.durable,
             cluster.mayLose(self)
         else { return }
-        log.cut(to: cluster.random.number(in: applied..<log.durable))
+        log.cut(to: cluster.random.number(in: database.applied..<log.durable))
         tell("its disk lost what it had: the log ends at \(log.end), acknowledged was \(folder.acknowledged)")
         cluster.outcome.losses += 1
     }

@@ -11,6 +11,10 @@ extension SimulatedNode {
         }
         // Once more: it may not have been answered.
         let again = leading.inSync?.pendingRecord.map { [InSyncSet.Action.storeOnWitness($0)] } ?? []
+        let recorded: InSyncRecord? = leading.inSync?.recorded
+        if again.isEmpty, leading.mayWitnessLackRecord, let recorded, let witness = memberSet.witness {
+            send(.record(recorded), to: witness)
+        }
         let holders = leading.changes?.installedBy ?? []
         let found = leading.inSync?.proposeMembers(
             Set(heard.map(\.member.id)).union([id]),
@@ -65,6 +69,7 @@ extension SimulatedNode {
 
     /// The witness has this on disk.
     func recorded(_ kept: InSyncRecord) {
+        if kept == leading?.inSync?.recorded { leading?.mayWitnessLackRecord = false }
         guard let pending = leading?.inSync?.pendingRecord else { return }
         let actions =
             (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.renumberPendingRecord(by: kept)) ?? []

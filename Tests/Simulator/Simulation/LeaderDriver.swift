@@ -1,5 +1,7 @@
 import ClusterModel
 import Consensus
+import Replication
+import SlaveMachine
 
 extension SimulatedNode {
     // MARK: Beginning, ending
@@ -8,8 +10,11 @@ extension SimulatedNode {
     func lead(_ epoch: Epoch) {
         check { $0.leads(name, epoch, log: log) }
         cluster.outcome.elections += 1
-        tell("leads epoch \(epoch) from \(log.end), applied \(applied)")
+        tell("leads epoch \(epoch) from \(log.end), applied \(database.applied)")
         hangUp()
+        snapshot.stop()
+        following.isSuspended = false
+        database.setDuty(.takingOver(isIrreplaceable: false))
         guard let (takeover, actions) = Takeover.start(epoch, own: id, logEnd: log.end) else { return }
         let epochStart = cluster.breaks(.commitOldEpochByCount) ? 0 : takeover.epochMarker.sequence
         leading = Leading(
@@ -81,10 +86,11 @@ extension SimulatedNode {
         endConfiguring()
         self.leading = nil
         splitting.lastLeader.atMs = nowMs
-        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) {
-            cluster.breakLink(peer.link, noticeUs: 20_000)
-        }
-        if leading.takeover?.isDatabaseStillSlave ?? false { dial() } else { restartAsSlave() }
+        cluster.breakLinks(of: place, noticeUs: 20_000)
+        guard leading.takeover?.isDatabaseStillSlave == true else { return restartAsSlave() }
+        snapshot = SimulatedSnapshot(self)
+        database.setDuty(.following)
+        dial()
     }
 
     func tenderMoment() {
@@ -100,11 +106,11 @@ extension SimulatedNode {
                 log.append(Entry(server: marker.serverID, sequence: marker.sequence, value: 0))
                 syncLog()
             case .apply(let position):
-                _ = following.limit.raiseCommitLimit(.upTo(position), applied: log.position(applied))
-                applyMore()
+                database.raiseCommitLimit(to: .upTo(position))
                 leaderApplied()
             case .enableWrites(let server):
                 tell("opens its database as \(server)")
+                database.close()
                 guard store({ $0.wrote = true }) else { return }
                 let isOpen = !cluster.chance(cluster.weather.openFailsPercent)
                 put(.opened(election.epoch, isOpen: isOpen), inUs: cluster.random.number(in: cluster.weather.openUs))
@@ -116,7 +122,7 @@ extension SimulatedNode {
 
     func leaderApplied() {
         guard var takeover = leading?.takeover else { return }
-        let actions = takeover.databaseApplied(to: log.position(applied))
+        let actions = database.machine.isReconciled ? takeover.databaseApplied(to: database.position) : []
         leading?.takeover = takeover
         perform(actions)
     }
@@ -189,9 +195,20 @@ extension SimulatedNode {
         for (place, peer) in elected.peers.sorted(by: { $0.key < $1.key })
         where peer.isMatched && peer.member.kind != .witness {
             var sent = peer.sent
+            guard sent >= log.purgedCount else {
+                leading?.peers[place]?.isMatched = false
+                cluster.send(.gone("the log is purged"), on: peer.link, toLeader: false, passUs: 0)
+                continue
+            }
             while sent < limit {
                 let next = min(limit, sent + cluster.random.number(in: cluster.weather.batch))
-                cluster.send(.entries(Array(log.entries[sent..<next])), on: peer.link, toLeader: false)
+                let batch: ArraySlice<Entry> = log.entries[sent..<next]
+                cluster.send(
+                    cluster.wire.frame(of: batch),
+                    on: peer.link,
+                    toLeader: false,
+                    passUs: batch.reduce(0) { $0 + $1.passUs }
+                )
                 sent = next
                 if cluster.weather.isThrottled { break }
             }
@@ -214,7 +231,7 @@ extension SimulatedNode {
     }
 
     func tellCommitment() {
-        for peer in leading?.peers.values.sorted(by: { $0.link < $1.link }) ?? [] where peer.isMatched {
+        for peer in peers where peer.isMatched {
             cluster.send(.committed(commitment), on: peer.link, toLeader: false)
         }
     }
@@ -251,9 +268,9 @@ extension SimulatedNode {
     /// The gate lets through what the watermark covers; then clients are answered.
     private func commit() {
         guard let leading, leading.isServing else { return }
-        if leading.watermarkCount > applied { show(leading.watermarkCount) }
-        flushed = applied
-        for number in leading.answered..<max(applied, leading.answered) {
+        if leading.watermarkCount > database.applied { database.show(leading.watermarkCount) }
+        database.flushed = database.applied
+        for number in leading.answered..<max(database.applied, leading.answered) {
             let entry = log.entries[number]
             guard entry.value > 0 else { continue }
             check { $0.acknowledged(entry, at: number + 1, by: name) }
@@ -265,6 +282,6 @@ extension SimulatedNode {
                 cluster.calmAcknowledged = number + 1
             }
         }
-        self.leading?.answered = max(applied, leading.answered)
+        self.leading?.answered = max(database.applied, leading.answered)
     }
 }

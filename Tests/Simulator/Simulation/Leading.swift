@@ -1,5 +1,6 @@
 import ClusterModel
 import Consensus
+import Replication
 
 /// What a leader keeps in memory while it leads.
 struct Leading {
@@ -12,7 +13,7 @@ struct Leading {
         var heardMs: Int
         /// How many entries went to it.
         var sent = 0
-        var ack = Ack()
+        var ack: Frame.Ack = Frame.Ack(received: .start, applied: .start, state: .unknown, heartbeat: 0)
         var catchUpRounds = CatchUpRounds()
     }
 
@@ -45,8 +46,10 @@ struct Leading {
     var sentMs: [UInt64: Int] = [:]
     /// How many the watermark covers; 0 before it moved.
     var watermarkCount = 0
-    /// Up to where its database applies the journal.
-    var applyLimit = 0
+    var profile: NodeProfile = NodeProfile()
+    var rebuildTurns: RebuildTurns = RebuildTurns()
+    /// Whether the witness has connected, and has not confirmed its record since.
+    var mayWitnessLackRecord: Bool = false
     /// How many entries clients were answered for.
     var answered: Int
     var reads = ReadIndex<Read>()

@@ -33,7 +33,7 @@ extension SimulatedNode {
             hardState: folder.hardState,
             mayLackWhatItSent: folder.mayLackWhatItSent,
             othersMayElect: folder.othersMayElect,
-            isUnsettled: false
+            isUnsettled: folder.inDoubtWritesEnd != nil || database.hasUnreconciledSnapshot
         )
         return start.isAllowed(id, memberSet, rules)
     }
@@ -49,10 +49,18 @@ extension SimulatedNode {
     func becomeSlave() {
         if folder.wrote {
             log.synced(log.count)
-            guard store({ ($0.wrote, $0.sentAhead, $0.mayLackWhatItSent) = (false, false, false) }) else { return }
+            let isStored: Bool = store { [end = log.end] in
+                $0.wrote = false
+                $0.sentAhead = false
+                $0.mayLackWhatItSent = false
+                $0.inDoubtWritesEnd = end
+            }
+            guard isStored else { return }
             noteDurable()
         }
         following = Following(master: election.leader.flatMap(memberSet.member).flatMap(cluster.node)?.place ?? master)
+        snapshot = SimulatedSnapshot(self)
+        if !folder.isWitness { database.begin() }
         syncLog()
         dial()
         scheduleDue()
@@ -76,9 +84,9 @@ extension SimulatedNode {
 
     /// The machine's end: what was not synced may be there or not, in whole or cut off somewhere.
     private func loseMemory() {
-        applied = cluster.random.number(in: flushed..<applied + 1)
+        database.machineCrashed()
         // Where its database has more than the journal, that begins again behind it.
-        log.cut(to: cluster.random.number(in: max(log.durable, applied)..<log.count + 1))
+        log.cut(to: cluster.random.number(in: max(log.durable, database.applied, log.purgedCount)..<log.count + 1))
         if folder.sentAhead { folder.mayLackWhatItSent = true }
         if let before = unsyncedSince { folder.list = before }
         unsyncedSince = nil
@@ -96,8 +104,12 @@ extension SimulatedNode {
         if isOnForcedSide, hasUnrecordedWrite { cluster.forced?.wasWritten = true }
         isUp = false
         life += 1
-        (isPaused, isDying) = (false, false)
-        (isSyncing, isApplying, isAsking, splitting.discardsApply) = (false, false, false, false)
+        isPaused = false
+        isSuspended = false
+        isDying = false
+        isSyncing = false
+        isAsking = false
+        database.close()
         following = Following()
         forgetEvents()
         cluster.breakLinks(of: place, noticeUs: 50_000)
@@ -120,10 +132,24 @@ extension SimulatedNode {
         cluster.put(.resumed(node: place, pause: pauses), inUs: forUs)
     }
 
+    /// Its machine stands still, with the gateway if that runs there.
+    func suspend(forUs: Int) {
+        guard isUp, !isPaused else { return }
+        pause(forUs: forUs)
+        isSuspended = true
+        suspendedAtUs = cluster.nowUs
+        cluster.outcome.suspensions += 1
+    }
+
     func resumed(_ pause: Int) {
         guard isPaused, pause == pauses else { return }
         tell("goes on")
         isPaused = false
+        if exchange(&isSuspended, with: false) {
+            clock.skip(fromUs: suspendedAtUs, toUs: cluster.nowUs)
+            // The loops for clients do not wait for the node's own loop.
+            if cluster.gateway?.host == place { cluster.gateway?.answerReads() }
+        }
         drain()
     }
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import Consensus
+import Replication
 
 /// A stream between a leader and a follower, which dialled it: in order, until it breaks; then what was under way is
 /// lost.
@@ -10,6 +11,8 @@ struct Link {
     var lastUs = (toLeader: 0, toFollower: 0)
     /// The log comes in pieces, with everything else between them.
     var lastLogUs = 0
+    /// The leader's end, once the leader has accepted the connection.
+    var sender: SenderMachine?
 }
 
 extension SimulatedCluster {
@@ -28,25 +31,29 @@ extension SimulatedCluster {
     func dial(from follower: Int, to leader: Int) -> Int? {
         guard nodes[leader].isUp, !isCut(leader, follower) else { return nil }
         links.append(Link(leader: leader, follower: follower))
+        put(.linkOpened(link: links.count - 1), inUs: 100)
         return links.count - 1
     }
 
-    private func isCut(_ a: Int, _ b: Int) -> Bool { blocked[a * nodes.count + b] + blocked[b * nodes.count + a] > 0 }
+    func isCut(_ a: Int, _ b: Int) -> Bool { blocked[a * nodes.count + b] + blocked[b * nodes.count + a] > 0 }
 
-    func send(_ message: StreamMessage, on link: Int, toLeader: Bool) {
+    /// - Parameter passUs: the time that the link takes to pass a part of the log, which other frames overtake.
+    func send(_ frame: Frame, on link: Int, toLeader: Bool, passUs: Int? = nil) {
         guard links[link].isOpen else { return }
-        let delayedUs = nowUs + random.number(in: weather.delayUs)
+        // Delays are far longer here than in a real cluster, where a whole handshake takes a fraction of an election
+        // timeout.
+        let delayUs: Int = random.number(in: weather.delayUs) / (frame.isPartOfHandshake ? 4 : 1)
         let before = toLeader ? links[link].lastUs.toLeader : links[link].lastUs.toFollower
-        var arrivesUs = max(before, delayedUs)
-        if case .entries(let entries) = message {
-            arrivesUs = max(arrivesUs, links[link].lastLogUs) + entries.reduce(0) { $0 + $1.passUs }
+        var arrivesUs = max(before, nowUs + delayUs)
+        if let passUs {
+            arrivesUs = max(arrivesUs, links[link].lastLogUs) + passUs
             links[link].lastLogUs = arrivesUs
             if !breaks(.heartbeatsBehindData) {
-                return queue.put(.stream(message, link: link, toLeader: toLeader), atUs: arrivesUs)
+                return queue.put(.stream(frame, link: link, toLeader: toLeader), atUs: arrivesUs)
             }
         }
         if toLeader { links[link].lastUs.toLeader = arrivesUs } else { links[link].lastUs.toFollower = arrivesUs }
-        queue.put(.stream(message, link: link, toLeader: toLeader), atUs: arrivesUs)
+        queue.put(.stream(frame, link: link, toLeader: toLeader), atUs: arrivesUs)
     }
 
     /// Each end learns of it after up to `noticeUs`.

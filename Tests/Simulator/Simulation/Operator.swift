@@ -41,6 +41,7 @@ extension SimulatedCluster {
     func operatorLooks() {
         put(.operatorLooks, inUs: 500_000)
         for node in nodes { node.search() }
+        for node in nodes { node.reviewReversion() }
         forcePromotion()
         guard forced == nil else { return promoteOnEachSide() }
         // A master that was removed while it was cut off never learns that, if none of the members that it knows is
@@ -107,11 +108,17 @@ extension SimulatedNode {
         let number = cluster.nextFolder()
         tell("begins again as u\(place).\(number)")
         end()
-        (folder, log, applied, flushed) = (
-            Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15)), EntryLog(), 0, 0
-        )
-        (hardStateToCome, stepsToCome, leading, unsyncedSince) = (nil, [], nil, nil)
-        (isBootstrapNode, wasRefused) = (false, false)
+        folder = Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15))
+        log = EntryLog()
+        database = SimulatedDatabase(self)
+        hardStateToCome = nil
+        stepsToCome = []
+        leading = nil
+        unsyncedSince = nil
+        machineCopy = nil
+        reversion = nil
+        isBootstrapNode = false
+        wasRefused = false
         join(at: master)
     }
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import Consensus
+import Replication
 
 /// The leader's side of the list of members: does what `MemberChanges` decides.
 extension SimulatedNode {
@@ -75,8 +76,8 @@ extension SimulatedNode {
     private func membersChanged() {
         witnessChanged()
         configureGate()
-        for peer in leading?.peers.values.sorted(by: { $0.link < $1.link }) ?? [] {
-            cluster.send(.members(folder.list), on: peer.link, toLeader: false)
+        for peer in peers where peer.isMatched {
+            cluster.send(cluster.wire.frame(of: folder.list), on: peer.link, toLeader: false)
         }
         tenderMoment()
     }
@@ -106,16 +107,17 @@ extension SimulatedNode {
             welcome(member, on: link)
         } catch .removed {
             tell("lets \(cluster.nodes[other].name) not in: it was removed")
-            cluster.send(.removed, on: link, toLeader: false)
+            refuseAsRemoved(link)
         } catch {
             tell("lets \(cluster.nodes[other].name) not in: \(error)")
             refuse(link)
         }
     }
 
-    private func refuse(_ link: Int) {
-        let master = election.leader.flatMap { $0 == id ? nil : memberSet.member($0) }.flatMap(cluster.node)?.place
-        cluster.send(.refused(master: master), on: link, toLeader: false)
+    private func refuse(_ link: Int) { send(on: link) { [notMaster] sender, _ in sender.refuse(notMaster) } }
+
+    private func refuseAsRemoved(_ link: Int) {
+        send(on: link) { sender, _ in sender.refuse(LinkRefusal(.removed, "")) }
     }
 
     private func welcome(_ member: Member, on link: Int) {
@@ -124,7 +126,7 @@ extension SimulatedNode {
         // A node that comes again has left its old link behind.
         if let old = leading.peers[place] { cluster.breakLink(old.link, noticeUs: 20_000) }
         self.leading?.peers[place] = Leading.Peer(link: link, member: member, heardMs: nowMs)
-        cluster.send(.welcome(member.id, by: id, leading.epoch), on: link, toLeader: false)
+        send(on: link) { sender, _ in sender.admitted(member.id) }
     }
 
     /// The fault that `MemberChanges` can't have: the next id after the highest of an empty list.
@@ -203,7 +205,7 @@ extension SimulatedNode {
     func remove(_ id: NodeID) {
         let member = try? change { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }
         guard let member, let place = cluster.node(member)?.place, let peer = leading?.peers[place] else { return }
-        cluster.send(.removed, on: peer.link, toLeader: false)
+        refuseAsRemoved(peer.link)
         leading?.peers[place] = nil
     }
 

@@ -8,6 +8,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case manual
     /// The nodes are in two sites, some have no vote, and the operator moves the votes and the preference.
     case sites
+    /// Clients read through a gateway, whose machine is suspended together with a node. No seed has this by default.
+    case gatewayReads = "gateway-reads"
 
     /// Two seeds of five change the membership.
     package init(seed: UInt64) { self = [.membership, .membership, .sites, .forced, .manual][Int(seed % 5)] }

@@ -22,6 +22,8 @@ package final class SimulatedCluster {
     var blocked: [Int]
     var partitions: [[Int]] = []
     var checker = Checker()
+    var wire: Wire = Wire()
+    var gateway: SimulatedGateway?
     var outcome = SimulationOutcome()
     var forced: ForcedPromotion?
     var sites: SiteLayout?
@@ -52,6 +54,7 @@ package final class SimulatedCluster {
         let drawn = random.number(in: 0..<5)
         let witness = voters == 4 || drawn == 0 ? voters - 1 : nil
         blocked = Array(repeating: 0, count: (voters + 2) * (voters + 2))
+        if options.scenario != .membership { weather.revertWeight = 0 }
         switch options.scenario {
         case .membership: if random.number(in: 0..<5) < 2 { found(voters, witness) } else { begin(voters, witness) }
         case .forced:
@@ -64,10 +67,15 @@ package final class SimulatedCluster {
             begin(voters == 5 ? 5 : 3, nil)
             beginSites(voters: voters == 5 ? 5 : 3, remoteVoters: random.number(in: 0..<3))
             sites?.changesAcks = chance(60)
+        case .gatewayReads:
+            weather.stopFaults()
+            weather.suspendWeight = options.suspendsMachines ? 1 : 0
+            begin(3, nil)
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)
             nodes[1].isManual = true
         }
+        if options.hasGateway { gateway = SimulatedGateway(self, host: random.number(in: 0..<3)) }
         put(.client, inUs: random.number(in: weather.clientGapUs))
         put(.fault, inUs: random.number(in: weather.faultGapUs))
         put(.operatorLooks, inUs: 500_000)
@@ -122,6 +130,8 @@ package final class SimulatedCluster {
         let place = Int(member.address.port) - 1
         return nodes.indices.contains(place) && nodes[place].folder.uuid == member.uuid ? nodes[place] : nil
     }
+
+    func node(at address: String) -> SimulatedNode? { NodeAddress(address).map { nodes[Int($0.port) - 1] } }
 
     /// How long a link takes to pass the next write: a few take longer than an election timeout, and one of those must
     /// come through in calm.
@@ -196,12 +206,14 @@ package final class SimulatedCluster {
         guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else {
             return false
         }
+        guard gateway == nil || gateway?.master === leader else { return false }
         guard forced == nil || isReunited(under: leader), followsWishes(leader) else { return false }
         return nodes.allSatisfy { node in
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
             // Taken out while it was away, with all that it knows: nobody is left to tell it.
             if leader.folder.list.removedMembers.contains(where: { $0.uuid == node.folder.uuid }) { return true }
-            return leader.memberSet.members.contains { $0.uuid == node.folder.uuid } && node.applied >= calmAcknowledged
+            return leader.memberSet.members.contains { $0.uuid == node.folder.uuid }
+                && node.database.applied >= calmAcknowledged && (node === leader || node.hasConsistentLog)
                 && node.hasConfiguration(of: leader)
         }
     }
@@ -212,6 +224,7 @@ package final class SimulatedCluster {
         outcome.events += 1
         switch event {
         case .datagram(_, let from, let to): if blocked[from.place * nodes.count + to] == 0 { nodes[to].take(event) }
+        case .linkOpened(let link): nodes[links[link].leader].take(event)
         case .stream(_, let link, let toLeader):
             if links[link].isOpen { nodes[toLeader ? links[link].leader : links[link].follower].take(event) }
         case .linkLost(let link, let atLeader): nodes[atLeader ? links[link].leader : links[link].follower].take(event)
@@ -222,6 +235,7 @@ package final class SimulatedCluster {
         case .crash(let node, let life):
             if nodes[node].life == life, !isCalm || nodes[node].isDying { nodes[node].crash() }
         case .client: clientCame()
+        case .gatewayTick: gateway?.tick()
         case .fault: faultCame()
         case .operatorLooks: operatorLooks()
         case .healed(let partition): heal(partition)

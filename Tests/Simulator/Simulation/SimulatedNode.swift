@@ -1,5 +1,7 @@
 import ClusterModel
 import Consensus
+import Replication
+import SlaveMachine
 
 /// One node: what is on its disk, what is in its memory, and the driver that feeds the machines and does what they say.
 final class SimulatedNode {
@@ -21,10 +23,9 @@ final class SimulatedNode {
     // On disk.
     var folder: Folder
     var log = EntryLog()
-    /// How much its database shows.
-    var applied = 0
-    /// Of that, what a crash leaves for sure.
-    var flushed = 0
+    lazy var database: SimulatedDatabase = SimulatedDatabase(self)
+    /// A copy of its folder, to which its machine may be reverted.
+    var machineCopy: Folder?
     /// What a crash brings back where lists are not synced.
     var unsyncedSince: MemberList?
     /// On its way there.
@@ -40,6 +41,11 @@ final class SimulatedNode {
     var life = 0
     var pauses = 0
     var isPaused = false
+    /// It is paused, and its clock stands still.
+    var isSuspended: Bool = false
+    var suspendedAtUs: Int = 0
+    /// Set while a reverted witness must stay out of elections.
+    var reversion: Reversion?
     /// It asks the other members for a later epoch before it leads unelected: until then it has no part in anything.
     var isAsking = false
     /// Where those are that asked it something: an answer needs no list of members.
@@ -57,7 +63,7 @@ final class SimulatedNode {
     /// When it last began to serve, and when it first did.
     var servingSinceUs: Int = 0, firstServedUs: Int?
     var isSyncing = false
-    var isApplying = false
+    lazy var snapshot: SimulatedSnapshot = SimulatedSnapshot(self)
     var restartsAsNew = true
     private var dueUs = Int.max
     /// Waits for the hard state to be on disk.
@@ -96,18 +102,18 @@ final class SimulatedNode {
 
     var name: String { "\(id)/\(folder.uuid)" }
     var explanation: String {
-        """
-        \(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") \
-        in \(election.epoch),
-        """
-            + """
-             log \(log.end) durable \(log.durable) applied \
-            \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(memberSet.explanation)
-            """
+        let role: String = election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")"
+        let loss: String = isShort ? " short of \(folder.acknowledged)" : ""
+        let journal: String =
+            "log \(log.end) purged \(log.purgedCount) durable \(log.durable) applied \(database.applied)\(loss)"
+        let phases: String = "database \(database.machine.phase), snapshot \(snapshot.machine.phase)"
+        return "\(isUp ? "up" : "down") \(role) in \(election.epoch), \(journal), \(phases), \(memberSet.explanation)"
     }
 
     func tell(_ explanation: @autoclosure () -> String) { cluster.tell("node \(name): \(explanation())") }
     func put(_ event: OwnEvent, inUs: Int) { cluster.put(.own(event, node: place, life: life), inUs: inUs) }
+
+    func after(us: Int, _ step: @escaping () -> Void) { put(.step(step), inUs: us) }
 
     // MARK: Who it is in an election
 
@@ -130,10 +136,10 @@ final class SimulatedNode {
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by
     ///   itself.
     func standing(isAsked: Bool) -> VoterState? {
-        if isAsking { return nil }
+        if isAsking || reversion != nil { return nil }
         if folder.hasYielded { return .yielded(memberSet) }
         if let leading {
-            let position = leading.takeover.map { Position($0.epochMarker) } ?? log.position(applied)
+            let position = leading.takeover.map { Position($0.epochMarker) } ?? database.position
             let end = max(log.position(log.durable), position)
             return VoterState(logEnd: LogEnd(end), memberSet: memberSet, isElectable: false)
         }
@@ -144,12 +150,23 @@ final class SimulatedNode {
             logEnd: standingEnd,
             acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged),
             memberSet: memberSet,
-            isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked)
-                .isElectable,
+            isElectable: Candidacy(
+                isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked,
+                hasConsistentLog: hasConsistentLog
+            )
+            .isElectable,
             campaignsLast: !isAsked && defersCampaign,
             onlyRelaysLog: isManual && !isAsked
         )
     }
+
+    /// Whether its database is known to continue its log, or only waits for the outcome of its last writes.
+    var hasConsistentLog: Bool {
+        (database.machine.isReconciled || database.machine.isUnstarted)
+            && snapshot.machine.hasConsistentLog(isLogEndKnown: true)
+    }
+
+    var isRunningSlave: Bool { isUp && !isPaused && !isDying && leading == nil && hardStateToCome == nil }
 
     private var trusted: [NodeID] {
         cluster.breaks(.witnessTrustsAll) ? memberSet.dataVoters : folder.inSync?.members ?? []
@@ -186,12 +203,13 @@ final class SimulatedNode {
     private func handle(_ event: Event) {
         switch event {
         case .datagram(let message, let from, _): received(message, from: from)
-        case .stream(let message, let link, let toLeader):
+        case .linkOpened(let link): if cluster.links[link].isOpen { linkOpened(link) }
+        case .stream(let frame, let link, let toLeader):
             guard cluster.links[link].isOpen else { return }
-            if toLeader { leaderReceived(message, on: link) } else { followerReceived(message, on: link) }
+            if toLeader { send(on: link) { $0.received(frame, nowMs: $1) } } else { followerReceived(frame, on: link) }
         case .linkLost(let link, let atLeader): if atLeader { leaderLost(link) } else { followerLost(link) }
         case .own(let event, _, let life): if life == self.life { handle(event) }
-        case .restarted, .resumed, .client, .fault, .healed, .crash, .operatorLooks: break
+        case .restarted, .resumed, .client, .gatewayTick, .fault, .healed, .crash, .operatorLooks: break
         }
     }
 
@@ -207,7 +225,7 @@ final class SimulatedNode {
         case .dial(let number): if number == following.dials { dial() }
         case .persisted: persisted()
         case .synced(let count, let cuts): synced(count, cuts: cuts)
-        case .applied(let count): appliedMore(to: count)
+        case .step(let step): step()
         case .opened(let epoch, let isOpen): opened(epoch, isOpen)
         case .handedOver(let epoch): handOverEnded(epoch)
         case .asked: asked()

@@ -5,6 +5,8 @@ package struct SimulationOptions: Sendable {
     package var steps: Int
     package var broken: BrokenRule?
     package var scenario: Scenario
+    /// Without this, the scenario `gatewayReads` has no fault.
+    package var suspendsMachines: Bool = true
 
     package init(seed: UInt64, steps: Int, broken: BrokenRule? = nil, scenario: Scenario = .membership) {
         self.scenario = broken?.scenario ?? scenario
@@ -32,6 +34,13 @@ package struct SimulationOutcome: Sendable {
 
     package var siteHandovers: Int = 0, demotions: Int = 0, acksChanges: Int = 0
     package var configurationChanges: Int = 0
+    package var purges: Int = 0
+    package var snapshots: Int = 0
+    package var interruptedSnapshots: Int = 0
+    package var suspensions: Int = 0
+    package var reversions: Int = 0
+    /// The number of masters that a gateway has followed.
+    package var gatewayMasters: Int = 0
 
     package init() {}
 }
@@ -52,10 +61,22 @@ extension SimulationOutcome {
         configurationChanges += other.configurationChanges
         demotions += other.demotions
         acksChanges += other.acksChanges
+        purges += other.purges
+        snapshots += other.snapshots
+        interruptedSnapshots += other.interruptedSnapshots
+        suspensions += other.suspensions
+        reversions += other.reversions
+        gatewayMasters += other.gatewayMasters
     }
 }
 
 extension SimulationOptions {
+    /// One seed of three has a gateway, unless a promotion is forced.
+    var hasGateway: Bool {
+        guard broken == nil else { return broken == .gatewayForgetsMaster }
+        return scenario == .gatewayReads || scenario != .forced && seed % 3 == 0
+    }
+
     /// In two seeds of seven, an operator keeps changing the cluster's configuration.
     var changesConfiguration: Bool { broken?.concernsConfiguration ?? (seed % 7 < 2) }
 }

@@ -1,5 +1,7 @@
 import ClusterModel
 import Consensus
+import Replication
+import SlaveMachine
 
 /// A node's in-memory state of a split.
 struct Splitting {
@@ -8,8 +10,6 @@ struct Splitting {
     var lastLeader: (id: NodeID?, atMs: Int) = (nil, 0)
     /// The claim that is in flight to each node, as on a connection that carries one request at a time.
     var pending: [NodeID: (number: Int, claim: SplitClaim, atUs: Int)] = [:]
-    /// An apply step that was under way when the database was replaced has no effect.
-    var discardsApply: Bool = false
 }
 
 /// Both sides of a forced promotion: does what `ExcludedNode` decides.
@@ -17,7 +17,7 @@ extension SimulatedNode {
     var side: SplitSide { SplitSide(own: id, list: folder.list, undone: folder.undone) }
     var isOnForcedSide: Bool { folder.list.split != nil && folder.undone == nil }
     var mayBeForced: Bool {
-        isUp && !isPaused && !isDying && !isAsking && leading == nil && hardStateToCome == nil
+        isUp && hasConsistentLog && !isPaused && !isDying && !isAsking && leading == nil && hardStateToCome == nil
             && log.durable == log.count
     }
     /// The two sides compare durations, so the model gives them the true time.
@@ -69,8 +69,8 @@ extension SimulatedNode {
         // The node's own writes, such as the expiry of transaction IDs.
         if cluster.chance(5) { write(-1) }
         guard let claim else { return }
-        if claim.lastWrite == nil, !isWriteRunning, folder.unwrittenThrough != log.position(applied) {
-            guard store({ $0.unwrittenThrough = log.position(applied) }) else { return }
+        if claim.lastWrite == nil, !isWriteRunning, folder.unwrittenThrough != database.position {
+            guard store({ $0.unwrittenThrough = database.position }) else { return }
         }
         for member in folder.list.excludedMembers {
             let isAnswered: Bool =
@@ -171,16 +171,8 @@ extension SimulatedNode {
         return isStored
     }
 
-    /// A snapshot replaces the database of a node that has given way. The model keeps only what both logs have.
-    func rebuild(at count: Int) {
-        tell("is rebuilt from \(log.position(count))")
-        (applied, flushed, following.limit, splitting.discardsApply) = (
-            min(applied, count), min(flushed, count), ApplyLimit(), isApplying
-        )
-    }
-
     func lookAtSplit() {
-        guard folder.hasYielded, following.isMatched, let leader = following.leader,
+        guard folder.hasYielded, following.isMatched, !snapshot.machine.isForced, let leader = following.leader,
             let heartbeat = following.heartbeat,
             following.splitTail.hasRecovered(
                 leaderEnd: heartbeat.position,

@@ -20,6 +20,17 @@ struct Weather {
     var linkWeight: Int
     var handOverWeight: Int
     var reconfigureWeight: Int
+    var suspendWeight: Int
+    /// How often an operator rebuilds a slave, and copies or reverts a witness's machine.
+    var rebuildWeight: Int
+    var revertWeight: Int
+    /// How often a node purges its log, with each heartbeat.
+    var purgePercent: Int
+    /// An empty slave takes a snapshot if its master has more entries than this.
+    var replaysMax: Int
+    var snapshotUs: Range<Int>
+    /// How often the transfer of a snapshot breaks off, and how often a database does not start on one.
+    var snapshotFailsPercent: Int
     /// A leader sends a little with each heartbeat, not all at once.
     var isThrottled: Bool
     /// How many entries it sends at once.
@@ -64,6 +75,13 @@ struct Weather {
         linkWeight = pick([0, 1, 3])
         handOverWeight = pick([0, 1, 3])
         reconfigureWeight = pick([0, 0, 1, 4])
+        suspendWeight = pick([0, 0, 1])
+        rebuildWeight = pick([0, 0, 1])
+        revertWeight = pick([0, 3])
+        purgePercent = pick([0, 0, 10, 60])
+        replaysMax = pick([20, 1_000_000])
+        snapshotUs = 1000..<pick([20_000, 400_000])
+        snapshotFailsPercent = pick([0, 30])
         isThrottled = pick([0, 0, 1]) == 1
         batch = 1..<9
         lameFactor = pick([3, 20])
@@ -89,12 +107,21 @@ struct Weather {
         leaderLivesUs = 500..<120_000
         downUs = 1000..<200_000
         clientGapUs = 20_000..<200_000
-        (pauseWeight, partitionWeight, clockWeight, handOverWeight) = (0, 0, 0, 0)
-        (delayUs, syncUs, persistUs) = (100..<50_000, 200..<4000, 100..<500)
+        pauseWeight = 0
+        suspendWeight = 0
+        partitionWeight = 0
+        clockWeight = 0
+        handOverWeight = 0
+        delayUs = 100..<50_000
+        syncUs = 200..<4000
+        persistUs = 100..<500
     }
 
     mutating func stopFaults() {
         calm()
+        suspendWeight = 0
+        rebuildWeight = 0
+        revertWeight = 0
         (crashWeight, pauseWeight, partitionWeight, clockWeight, linkWeight, handOverWeight) = (0, 0, 0, 0, 0, 0)
     }
 
@@ -102,6 +129,9 @@ struct Weather {
     mutating func calm() {
         (datagramLossPercent, datagramTwicePercent, openFailsPercent, leaderDiesPercent, spitePercent) = (0, 0, 0, 0, 0)
         (churnPercent, diesStoringPercent, tailLostPercent) = (0, 0, 0)
+        snapshotFailsPercent = 0
+        // A master that purged on would outrun every snapshot.
+        purgePercent = 0
         lameFactor = 1
         isThrottled = false
     }
