@@ -427,15 +427,6 @@ let tools: [Target] = [
         "Tests/Support/ClusterHarness",
         ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]
     ),
-    program(
-        "Tests/Compatibility/ServerSuite/Suite",
-        [
-            "ArgumentParser", "CMariaDB", "ClusterHarness", "ClusterModel", "LocalDatabase", "MariaDBServer",
-            "SuiteCore", "TextProtocol",
-        ],
-        named: "suite"
-    ),
-    pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
 ]
 
 /// This program links only with libFuzzer's runtime, which scripts/test/fuzz.sh supplies.
@@ -606,7 +597,6 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Tools/CampaignTests", ["CampaignCore"]),
     tests("Tests/Unit/Tools/FuzzTargetsTests", ["FuzzTargets"]),
     tests("Tests/Unit/Tools/LoadGeneratorTests", ["LoadGeneratorCore"]),
-    tests("Tests/Unit/Tools/ServerSuiteTests", ["SuiteCore", "TableChecksums"]),
 ]
 
 /// All test targets are linked into one program. `DDBNODE_TESTS` names those to keep, so that only they and their

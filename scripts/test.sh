@@ -36,7 +36,7 @@ The default tiers run every feature end to end at least once:
   series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form,
               and rig:package two of its scenarios without the optimizer; needs root
-  suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
+  suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike and leave the slaves equal
   drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
   capture     a check that nothing can be read in the traffic of a busy cluster; needs root
   benchmark   a benchmark that is too short for figures, in which no answer may be missing or wrong
@@ -199,8 +199,8 @@ applications() {
 
 suite() {
     say "== suite"
-    DDBNODE=$root/.build/debug/ddbnode SUITE=$root/.build/debug/suite scripts/test/suite.sh --short >.build/test-suite.log ||
-        fail "nodes and a plain server differ; what was found is in .build/test-suite.log"
+    DDBNODE=$root/.build/debug/ddbnode scripts/test/suite.sh --short >.build/test-suite.log 2>&1 ||
+        fail "the master differs from a plain server, or a slave from the master; what was found is in .build/test-suite.log"
     tail -n 12 .build/test-suite.log
 }
 
@@ -365,7 +365,6 @@ trap 'end_children $$; rm -rf "$scratch"' EXIT
 if wants lint; then mkdir -p .build; begin lint; fi
 if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|watching|activity|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
 if wants faults; then build campaign; fi
-if wants suite; then build suite; fi
 if wants benchmark; then build loadgen; fi
 if wants release; then build_release; fi
 if wants 11.8 || [ -n "$server" ]; then scripts/test/debian13.sh mariadbd --version; fi

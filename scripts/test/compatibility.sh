@@ -24,10 +24,8 @@ suites:
   failover      applications in five languages write on while the master, which they are connected to, is killed
   frameworks    MediaWiki, ActiveRecord, Alembic and HikariCP install their schemas through a slave's master port, then write without retries
                 through a switchover and a kill -9 of the master; --only: applications whose name matches TEXT, a regular expression
-  mysqltest     the files of MariaDB's own main suite, by mariadb-test, in three quarters of an hour or so; on the master alone;
-                --only: files whose name matches TEXT, a regular expression
 
-Without a suite: all of them, in two hours or so; --short: some tests of each. What they need is installed: Debian packages, and Python's in a folder of
+Without a suite: all of them, in over an hour; --short: some tests of each. What they need is installed: Debian packages, and Python's in a folder of
 their own. Differences that are meant are listed, each with its reason, in Tests/Compatibility/Drivers/known-differences.txt. \$DDBNODE names a binary to test instead of
 building one.
 
@@ -37,14 +35,14 @@ TEXT
 
 wrong() { printf '%s\n\n' "compatibility.sh: $*" >&2; usage >&2; exit 2; }
 
-arguments=() suites=() files=()
+arguments=() suites=()
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
-        --short) arguments+=("$1"); files+=("$1"); shift ;;
-        --only) [ -n "${2:-}" ] || wrong "--only needs a text"; arguments+=("$1" "$2"); files+=("$1" "$2"); shift 2 ;;
+        --short) arguments+=("$1"); shift ;;
+        --only) [ -n "${2:-}" ] || wrong "--only needs a text"; arguments+=("$1" "$2"); shift 2 ;;
         --through) case ${2:-} in master | slave | both) ;; *) wrong "--through is master, slave or both" ;; esac; arguments+=("$1" "$2"); shift 2 ;;
-        programs | go | php | perl | node | mysqlclient | aiomysql | connector | oracle | sqlalchemy | django | client | applications | failover | frameworks | mysqltest)
+        programs | go | php | perl | node | mysqlclient | aiomysql | connector | oracle | sqlalchemy | django | client | applications | failover | frameworks)
             suites+=("$1"); shift ;;
         *) wrong "what is $1?" ;;
     esac
@@ -52,7 +50,7 @@ done
 wants() { [ ${#suites[@]} -eq 0 ] || [[ " ${suites[*]} " == *" $1 "* ]]; }
 
 packages+=(python3-dev python3-venv gcc)
-if wants client || wants mysqltest; then packages+=(mariadb-test mariadb-test-data); fi
+if wants client; then packages+=(mariadb-test mariadb-test-data); fi
 if wants programs || wants failover || wants go || wants php || wants perl || wants node; then
     packages+=(php-cli php-mysql libdbd-mysql-perl libdbd-mariadb-perl libtest-deep-perl ruby-mysql2 default-jdk-headless libmariadb-java golang-go
         golang-github-go-sql-driver-mysql-dev nodejs node-mysql)
@@ -80,16 +78,7 @@ if wants applications && [ ! -e "$kept/packages/usr/bin/prometheus-mysqld-export
     unpack_packages "$kept/packages" wordpress wordpress-theme-twentytwentythree prometheus-mysqld-exporter
 fi
 if wants frameworks && [ ! -e "$kept/packages/usr/share/mediawiki" ]; then unpack_packages "$kept/packages" mediawiki mediawiki-classes; fi
-homes=() result=0
-trap 'rm -rf "${homes[@]}"' EXIT
-run() {
-    homes+=("$(mktemp -d "$1/run-XXXXXX")")
-    PYTHONPATH=$root/Tests:$root/Tests/Support "$kept/python/bin/python" -B "$root/Tests/Compatibility/Drivers/$2" --ddbnode "$binary" --home "${homes[-1]}" "${@:3}" || result=1
-}
-drivers=()
-for suite in ${suites[@]+"${suites[@]}"}; do [ "$suite" = mysqltest ] || drivers+=("$suite"); done
-if [ ${#suites[@]} -eq 0 ] || [ ${#drivers[@]} -gt 0 ]; then
-    run "$kept" run.py --python "$kept/python" ${arguments[@]+"${arguments[@]}"} ${drivers[@]+"${drivers[@]}"}
-fi
-if wants mysqltest; then run "${TMPDIR:-/tmp}" mysqltest.py ${files[@]+"${files[@]}"}; fi
-exit "$result"
+home=$(mktemp -d "$kept/run-XXXXXX")
+trap 'rm -rf "$home"' EXIT
+PYTHONPATH=$root/Tests:$root/Tests/Support "$kept/python/bin/python" -B "$root/Tests/Compatibility/Drivers/run.py" --ddbnode "$binary" --home "$home" \
+    --python "$kept/python" ${arguments[@]+"${arguments[@]}"} ${suites[@]+"${suites[@]}"} || exit 1

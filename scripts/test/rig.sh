@@ -12,7 +12,7 @@ The short form:
   sandbox        statements that copy or rename files, mariadb-upgrade and the unit's limits; long: PAM
   logins         every handshake collation, names in other character sets and an expired password, beside a plain server
   names          failovers and restarts while name servers are silent; long: a join, and a name that gets another address
-  mysqltest      some of MariaDB's own test files, beside a plain server; long: all; \$ONLY selects files by a regular expression
+  mysqltest      some of MariaDB's own test files, beside a plain server; long: all of main; \$ONLY selects files by a regular expression
   drivers        some tests of drivers, beside a plain server; long: all, in seven languages; \$DRIVERS names suites
   replay         generated sessions through a power failure and a switchover; long: three more seeds
   faults         the fault campaign's clients, while machines and services fail; long: 60 more faults; \$SEED repeats a run

@@ -1,59 +1,72 @@
-"""Runs MariaDB's `main` test files straight at a server and through the master's node, and compares what they print: see scripts/test/compatibility.sh."""
+"""Runs MariaDB's test files straight at a server and through the master's node, and compares what they print: see scripts/test/suite.sh."""
 import argparse
 import collections
+import itertools
 import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
 
-from ScriptHarness.checks import exit_on_failure, require
+from ScriptHarness.checks import CheckError, exit_on_failure, require
+from server_files import FOLDERS, SUITES, TESTS, select, with_includes
 from servers import HOST, RIG_PASSWORD, RigServers, Servers, client, network
+from slaves import Slaves
 
 HERE = pathlib.Path(__file__).parent
-TESTS = pathlib.Path("/usr/share/mysql/mysql-test")
 # The files' own is root, which a node lets nobody in as.
 ACCOUNT = "tests" if RIG_PASSWORD else "admin"
 # A gateway's clients are not local, so the files' accounts are for every host there.
 LOCAL_ACCOUNT = re.compile(rb"(?i)@\s*(['\"`]?)localhost\1")
 LOGIN = re.compile(rb"(?i)(connect\s*\(?\s*[\w$']+\s*,\s*[\w.$]*\s*,\s*|change_user\s+|-u\s*|--user=)root\b")
+# A file skips itself unless the next query prints exactly a given text, which has no affected rows.
+REQUIREMENT = re.compile(rb"(?m)^[ \t]*(--)?[ \t]*require +\S+\.require")
 SECONDS = 20
 NOT_SUPPORTED = 62
-SHORT = """dirty_close func_replace grant_kill group_by_innodb insert_update kill_query-6728 limit mysqldump-compat null prepare sp-cursor sp-for-loop sp-vars temp_table
-    type_datetime union update""".split()
+FAILURES = ("different", "slaves stopped or differ", "cannot be cleared")
 REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|NOT-REPEATABLE)\b")
+# A node adds this to its answer to some SET GLOBAL statements.
+NODE_NOTICE = re.compile(r"(?m)^info: The change of .* affects only the master's own database.*\n")
 # Files that restart or debug the server, read its binlog's files, or change its accounts or system tables by hand, would need one each.
 OWN_SERVER = re.compile(
     rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
 USES_DATA_DIRECTORY = re.compile(rb"(?i)@@(global\.)?(datadir|pid_file)|\$MYSQLD_DATADIR")
+CHANGES_FILES = re.compile(rb"(?im)^[ \t]*(--)?[ \t]*((copy|move|remove|write|append)_file|remove_files_wildcard|perl|exec|mkdir|rmdir|chmod)\b")
 # A gateway shows other values of these after a change of master.
 OF_ONE_NODE = re.compile(r"SET GLOBAL (SERVER_ID|\w+_LOG_FILE|LOG_SLOW_QUERY_FILE)=")
 # These files may leave a server that later files cannot use, so each runs on new servers.
 DAMAGES_SERVER = re.compile(rb"(?i)(create|replace|drop|rename) +table +mysql\.|xa +prepare")
 
 
-def with_sourced_tests(file):
+def damages_server(name):
     """A file may run another one with other settings."""
-    text = file.read_bytes()
-    sourced = [TESTS / "main" / name.decode() for name in re.findall(rb"source +(?:\S*/)?([\w-]+\.test)", text)]
-    return b"\n".join([text, *(other.read_bytes() for other in sourced if other.exists())])
+    text = (TESTS / name).read_bytes()
+    sourced = [TESTS / "main" / other.decode() for other in re.findall(rb"source +(?:\S*/)?([\w-]+\.test)", text)]
+    return DAMAGES_SERVER.search(b"\n".join([text, *(other.read_bytes() for other in sourced if other.exists())]))
 
 
 def copy_tests(home):
     copy = home / "tests"
     copy.mkdir()
     for entry in TESTS.iterdir():
-        if entry.name not in ("main", "include"):
+        if entry.name not in ("main", "include", "suite"):
             (copy / entry.name).symlink_to(entry)
-    for folder in ("main", "include"):
+    # Files also source those of suites that are not run.
+    shutil.copytree(TESTS / "suite", copy / "suite", copy_function=os.symlink, ignore=shutil.ignore_patterns("*.result", "*.rdiff"))
+    for folder in ("main", "include", *(f"suite/{suite}" for suite in SUITES)):
+        if not (TESTS / folder).exists():
+            continue
+        shutil.rmtree(copy / folder, ignore_errors=True)
         shutil.copytree(TESTS / folder, copy / folder, ignore=shutil.ignore_patterns("*.result", "*.rdiff"))
-        for file in (copy / folder).iterdir():
+        for file in (copy / folder).rglob("*"):
             if file.suffix in (".test", ".inc"):
                 text = LOGIN.sub(rb"\1" + ACCOUNT.encode(), file.read_bytes())
+                text = REQUIREMENT.sub(rb"--disable_info ONCE\n\g<0>", text)
                 file.write_bytes(LOCAL_ACCOUNT.sub(b"@" + HOST.encode(), text) if RIG_PASSWORD else text)
     # This file deadlocks if another statement overtakes its blocked ALTER. With WAIT, a node leaves the ALTER in the server's queue.
     queued = copy / "main/flush-innodb.test"
@@ -96,6 +109,7 @@ class Place:
             "MYSQL_TEST_DIR": str(tests), "MYSQLTEST_VARDIR": str(self.folder), "MYSQL_TMP_DIR": f"{self.folder}/tmp",
             "MYSQL_SHAREDIR": "/usr/share/mysql", "MYSQL_CHARSETSDIR": "/usr/share/mysql/charsets", "LC_ALL": "C", "TZ": "GMT-3"}
         self.first = self.state()
+        self.clear()
 
     def state(self):
         return client(self.port, self.STATE).stdout.splitlines()
@@ -111,13 +125,14 @@ class Place:
         undo += [line for line in self.first if line not in now and line.startswith("SET") and not (self.is_rig and OF_ONE_NODE.match(line))]
         account = [f"CREATE OR REPLACE USER {ACCOUNT}@{HOST}", f"GRANT ALL ON *.* TO {ACCOUNT}@{HOST} WITH GRANT OPTION"]
         made = client(self.port, "; ".join(["SET foreign_key_checks=0, sql_mode='', lock_wait_timeout=120", *undo, "CREATE DATABASE test", *account]))
-        if made.returncode != 0:
-            raise SystemExit(f"compatibility: port {self.port} can't be cleared: {made.stderr}")
+        require(made.returncode == 0, f"port {self.port} can't be cleared: {made.stderr}")
 
     def start(self, file):
-        self.clear()
+        # With this, the output has the affected rows of each statement.
+        counted = self.folder / "counted.test"
+        counted.write_text(f"--enable_info\n--source {file}\n")
         return subprocess.Popen(
-            [*self.command, f"--test-file={file}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=self.environment,
+            [*self.command, f"--test-file={counted}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=self.environment,
             cwd=self.tests, start_new_session=True)
 
     def end(self, process, until, ports):
@@ -131,6 +146,7 @@ class Place:
         # Why it ended, without what client programs say in between.
         text = (output + errors[errors.rfind(b"mysqltest: "):]).decode("utf-8", "backslashreplace")
         text = text.replace(str(self.folder), "VARDIR").replace(self.data, "DATADIR/")
+        text = NODE_NOTICE.sub("", text)
         # A port's number may also be data, which both sides then have.
         text = re.sub(rf"(?<!MDEV-)\b({'|'.join(map(str, ports))})\b", "PORT", text)
         if RIG_PASSWORD:
@@ -152,11 +168,9 @@ def differences(straight, through, folder):
 
 
 def known_differences():
-    """File, text in the statement, reason. scripts/test/suite.sh runs the same files by a program of its own."""
-    lines = (HERE.parent / "ServerSuite" / "known-differences.txt").read_text().splitlines()
-    own = (HERE / "known-differences.txt").read_text().splitlines()
-    lines += [line.removeprefix("mysqltest\t").replace("\t", " | ") for line in own if line.startswith("mysqltest\t")]
-    return [[field.strip() for field in line.split("|", 2)] for line in lines if line and not line.startswith("#")]
+    """File, text in the statement, reason."""
+    lines = [line.split("\t") for line in (HERE / "known-differences.txt").read_text().splitlines() if line.startswith("mysqltest\t")]
+    return [[*subject.split(" | ", 1), why] for _, subject, why in lines]
 
 
 def reason(file, statement, part, known):
@@ -178,9 +192,20 @@ def reason(file, statement, part, known):
     return None, False
 
 
+def reason_for_slaves(file, problems, known):
+    """An entry that excuses a file's output does not excuse its slaves."""
+    for name, text, why in known:
+        if text.startswith("slaves: ") and file.endswith(name) and all(text.removeprefix("slaves: ") in problem for problem in problems):
+            return why
+    text = with_includes(file)
+    if USES_DATA_DIRECTORY.search(text) and CHANGES_FILES.search(text):
+        return "it changes the files of the master's database, which no slave receives"
+    return None
+
+
 class Run:
-    def __init__(self, home, servers):
-        self.home, self.known, self.tests = home, known_differences(), copy_tests(home)
+    def __init__(self, home, tests, servers):
+        self.home, self.known, self.tests = home, known_differences(), tests
         # Events show the server ID, which changes with the master. InnoDB would refresh its estimates at another moment on each side.
         server_id = client(servers.master, "SELECT @@server_id").stdout.strip()
         for port, settings in [(servers.plain, f", GLOBAL server_id={server_id}"), (servers.master, "")]:
@@ -188,13 +213,31 @@ class Run:
             require(made.returncode == 0, made.stderr)
         # The rig's databases are on other machines, and refuse statements that use their files.
         self.plain, self.master = Place(servers.plain, self.tests), Place(servers.master, self.tests, home / "client" if RIG_PASSWORD else None)
+        # The databases of the rig's slaves are on other machines.
+        self.slaves = None
+        if not RIG_PASSWORD:
+            master, *slaves = servers.nodes.values()
+            self.slaves = Slaves(master, slaves)
 
-    def outcome(self, file):
+    def judge(self, name):
+        """The outcome, its findings, and whether the next file can use these servers."""
+        outcome, findings = self.outcome(name)
+        problems = self.slaves.problems() if self.slaves else []
+        if problems:
+            why = reason_for_slaves(name, problems, self.known)
+            if why is None:
+                return "slaves stopped or differ", problems + findings, False
+            return ("different" if findings else f"known: {why}"), findings, False
+        try:
+            self.plain.clear()
+            self.master.clear()
+        except CheckError as error:
+            return "cannot be cleared", [str(error), *findings], False
+        return outcome, findings, True
+
+    def outcome(self, name):
         """One word or a reason, and the differences without one."""
-        if OWN_SERVER.search(file.read_bytes()):
-            return "skipped: needs a server of its own", []
-        if RIG_PASSWORD and USES_DATA_DIRECTORY.search(file.read_bytes()):
-            return "skipped: needs the server's machine", []
+        file = self.tests / name
         sides = [(place, place.start(file)) for place in (self.plain, self.master)]
         began = time.monotonic()
         ports = [self.plain.port, self.master.port]
@@ -205,11 +248,11 @@ class Run:
         if sides[0][1].returncode == NOT_SUPPORTED:
             return "skipped: not supported", []
         if through is None:
-            why, _ = reason(f"main/{file.name}", "", "", self.known)
+            why, _ = reason(name, "", "", self.known)
             return (f"known: {why}", []) if why else ("different", ["it did not end"])
         why, unknown = None, []
         for statement, part in differences(straight, through, self.home):
-            found, ends = reason(f"main/{file.name}", statement, part, self.known)
+            found, ends = reason(name, statement, part, self.known)
             why = why or found
             if found is None:
                 unknown.append(f"{statement[-200:]}\n{part[:600]}")
@@ -219,48 +262,77 @@ class Run:
         return ("different" if unknown else f"known: {why}" if why else "equal"), unknown
 
 
-def run_files(names, home, ddbnode, counts):
+def reason_to_skip(name):
+    text = (TESTS / name).read_bytes()
+    # Outside main, it is often an include that restarts the server.
+    if OWN_SERVER.search(text if name.startswith("main/") else with_includes(name)):
+        return "skipped: needs a server of its own"
+    # The rig has only one cluster.
+    if RIG_PASSWORD and damages_server(name):
+        return "skipped: needs a server of its own"
+    if RIG_PASSWORD and USES_DATA_DIRECTORY.search(text):
+        return "skipped: needs the server's machine"
+    return None
+
+
+def run_files(names, home, tests, options, counts):
+    """Runs files on new servers until one leaves those unusable, and returns the remaining files."""
     home.mkdir()
-    servers = (RigServers if RIG_PASSWORD else Servers)(home, ddbnode, files=True)
+    servers = (RigServers if RIG_PASSWORD else Servers)(home, options.ddbnode, files=True)
+    remaining = list(names)
+    is_usable = True
+    has_findings = False
     try:
         servers.begin()
-        run = Run(home, servers)
-        for name in names:
-            file = run.tests / "main" / name
-            outcome, unknown = run.outcome(file)
+        run = Run(home, tests, servers)
+        while remaining and is_usable:
+            name = remaining.pop(0)
+            outcome, findings, is_usable = run.judge(name)
             counts[outcome] += 1
-            print(f"{file.stem}: {outcome}", file=sys.stderr, flush=True)
-            for difference in unknown[:10]:
-                print(f"{file.name}: {difference}\n", flush=True)
-        run.master.clear()
+            print(f"{name}: {outcome}", file=sys.stderr, flush=True)
+            for finding in findings[:10]:
+                has_findings = True
+                print(f"{name}: {finding}\n", flush=True)
         client(servers.master, "SET GLOBAL innodb_stats_auto_recalc=DEFAULT")
     finally:
         servers.end()
+    if not has_findings and not options.keep:
+        shutil.rmtree(home)
+    return remaining
 
 
-@exit_on_failure("compatibility")
+@exit_on_failure("suite")
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--ddbnode", required=True)
     parser.add_argument("--home", type=pathlib.Path, required=True)
+    parser.add_argument("--keep", action="store_true")
     parser.add_argument("--short", action="store_true")
     parser.add_argument("--only", action="append", default=[])
+    parser.add_argument("--files", type=int)
+    parser.add_argument("--after")
     options = parser.parse_args()
+    # So that the servers end, too.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     counts, began = collections.Counter(), time.monotonic()
-    files = [
-        file for file in sorted((TESTS / "main").glob("*.test"))
-        if (not options.short or file.stem in SHORT) and (not options.only or any(re.search(text, file.stem) for text in options.only))]
-    alone = [file.name for file in files if DAMAGES_SERVER.search(with_sourced_tests(file))]
-    groups = [[file.name for file in files if file.name not in alone], *([name] for name in alone)]
-    # The rig has only one cluster.
-    if RIG_PASSWORD:
-        groups, counts["skipped: needs a server of its own"] = groups[:1], len(alone)
-    for number, names in enumerate(filter(None, groups)):
-        run_files(names, options.home / str(number), options.ddbnode, counts)
+    groups = [[]]
+    for name in select(["main"] if RIG_PASSWORD else FOLDERS, options.short, options.only, options.files, options.after):
+        if skipped := reason_to_skip(name):
+            counts[skipped] += 1
+            print(f"{name}: {skipped}", file=sys.stderr, flush=True)
+        elif damages_server(name):
+            groups += [[name], []]
+        else:
+            groups[-1].append(name)
+    tests = copy_tests(options.home)
+    numbers = itertools.count()
+    for names in groups:
+        while names:
+            names = run_files(names, options.home / str(next(numbers)), tests, options, counts)
     print(f"mysqltest through the {'gateway' if RIG_PASSWORD else 'master'}: {counts.total()} files in {time.monotonic() - began:.0f} s")
     for outcome, count in counts.most_common():
         print(f"{count:6}  {outcome}")
-    sys.exit(1 if counts["different"] else 0)
+    sys.exit(1 if any(counts[outcome] for outcome in FAILURES) else 0)
 
 
 if __name__ == "__main__":

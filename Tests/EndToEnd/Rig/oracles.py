@@ -27,11 +27,11 @@ def logins(rig: Rig, _: bool) -> str:
     return logins_oracle.check(rig.home, master, {"the gateway": GATEWAY})
 
 
-def compare(rig: Rig, name: str, *arguments: str) -> str:
+def compare(rig: Rig, name: str, script: str, *arguments: str) -> str:
     """The script installs what it needs, and then enters the application's network. Its log shows the progress."""
     log = ROOT / f".build/test-rig-{rig.suite}-{name}.log"
     with entered(OUTSIDE), log.open("wb") as file:
-        code, _ = attempt(ROOT / "scripts/test/compatibility.sh", *arguments, seconds=SUITE_SECONDS_MAX, stdout=file,
+        code, _ = attempt(ROOT / "scripts/test" / script, *arguments, seconds=SUITE_SECONDS_MAX, stdout=file,
                           env=os.environ | {"DDBNODE": "none", "DDBNODE_RIG_PASSWORD": ADMIN_PASSWORD})
     printed = log.read_text(errors="replace")
     if code != 0:
@@ -42,13 +42,13 @@ def compare(rig: Rig, name: str, *arguments: str) -> str:
 def mysqltest(rig: Rig, is_long: bool) -> str:
     """$ONLY is a regular expression that selects files."""
     selection = ["--only", os.environ["ONLY"]] if "ONLY" in os.environ else [] if is_long else ["--short"]
-    return compare(rig, "mysqltest", "mysqltest", *selection)
+    return compare(rig, "mysqltest", "suite.sh", *selection)
 
 
 def drivers(rig: Rig, is_long: bool) -> str:
     """$DRIVERS names the suites."""
     suites = os.environ.get("DRIVERS", "").split() or (LONG_DRIVERS if is_long else SHORT_DRIVERS)
-    return compare(rig, "drivers", *suites, *([] if is_long else ["--short"]))
+    return compare(rig, "drivers", "compatibility.sh", *suites, *([] if is_long else ["--short"]))
 
 
 def replay(rig: Rig, is_long: bool) -> str:

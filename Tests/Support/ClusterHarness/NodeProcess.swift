@@ -1,8 +1,8 @@
 package import ClusterModel
 package import Glibc
 
-/// One ddbnode process with its configuration, log and data directory. The cluster tests, the fault campaign and the
-/// server suite all start their nodes through it.
+/// One ddbnode process with its configuration, log and data directory. The cluster tests and the fault campaign start
+/// their nodes through it.
 package final class NodeProcess {
     package let name: String
     /// The node's number in its harness. It is also its ID, unless the node joined again.
