@@ -35,7 +35,7 @@ let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 /// transaction, so they go without.
 let unoptimized: Set = [
     "AdminAPI", "AdminClient", "AdminService", "ClusterConfig", "ConsistencyCheck", "DataDirectory", "JoinTokens",
-    "Maintenance", "NodeConfig", "Provisioning", "Release030Commands", "Release030Peers", "TableChecksums",
+    "Maintenance", "NodeConfig", "Provisioning", "TableChecksums",
 ]
 
 /// Release builds are optimized by the counts that `scripts/profile.sh` has recorded. A function that has changed since
@@ -141,9 +141,9 @@ let product: [Target] = [
             "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "GatewayMachine",
             "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer",
             "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "PeerTransport", "Release030Commands", "Release030Peers", "Replication", "ReplicationLog",
-            "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO",
-            "TLS", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
+            "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SessionMachine", "SessionRuntime",
+            "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO", "TLS", "TableChecksums", "Telemetry",
+            "TextFrontEnd", "TextProtocol",
         ],
         plugins: ["BuildCommit"]
     ),
@@ -151,8 +151,8 @@ let product: [Target] = [
         "Sources/Node/NodeCore",
         [
             "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding",
-            "LocalDatabase", "MariaDBConnector", "NodeConfig", "NodeLogging", "Release030Commands", "Replication",
-            "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
+            "LocalDatabase", "MariaDBConnector", "NodeConfig", "NodeLogging", "Replication", "ReplicationLog",
+            "StatementGate", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
@@ -166,7 +166,7 @@ let product: [Target] = [
         "Sources/Control/AdminClient",
         [
             "AdminAPI", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig", "NodeLogging",
-            "Release030Commands", "SystemIO", "Telemetry",
+            "SystemIO", "Telemetry",
         ]
     ),
     pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "JSONCoding", "Telemetry"]),
@@ -177,7 +177,7 @@ let product: [Target] = [
             "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel",
             "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "JoinTokens",
             "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
-            "Release030Commands", "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
+            "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     module(
@@ -279,7 +279,7 @@ let product: [Target] = [
         "Sources/Cluster/PeerTransport",
         [
             "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "Release030Peers", "Replication", "SystemIO", "TLS", "Telemetry",
+            "NodeCore", "NodeLogging", "PeerProtocol", "Replication", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     pure("Sources/Cluster/GatewayMachine", ["ClusterModel", "PeerProtocol"], settings: simulated),
@@ -298,7 +298,7 @@ let product: [Target] = [
     ),
     module(
         "Sources/Storage/ClusterConfig",
-        ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]
+        ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "SystemIO"]
     ),
     module(
         "Sources/Storage/DataDirectory",
@@ -317,8 +317,7 @@ let product: [Target] = [
         "Sources/MariaDB/Import",
         [
             "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests",
-            "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "Release030Commands", "SchemaCatalog",
-            "StatementGate", "SystemIO",
+            "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
         ]
     ),
     pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
@@ -334,8 +333,7 @@ let product: [Target] = [
         "Sources/MariaDB/Restore",
         [
             "AdminAPI", "BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests",
-            "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig", "Release030Commands", "SchemaCatalog",
-            "StatementGate", "SystemIO",
+            "JSONCoding", "LocalDatabase", "MariaDBServer", "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
         ]
     ),
     module(
@@ -363,14 +361,6 @@ let product: [Target] = [
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
     pure("Sources/Protocols/HTTPProtocol", []),
     pure("Sources/Protocols/JSONCoding", []),
-    pure("Sources/Release030/Release030Commands", ["AdminAPI", "ClusterModel"]),
-    pure(
-        "Sources/Release030/Release030Peers",
-        [
-            "AdminAPI", "ClusterModel", "Consensus", "MySQLProtocol", "PeerProtocol", "Release030Commands",
-            "TableChecksums", "Telemetry",
-        ]
-    ),
     pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
     pure(
         "Sources/Protocols/PeerProtocol",
@@ -379,7 +369,7 @@ let product: [Target] = [
             "TableChecksums", "Telemetry",
         ]
     ),
-    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel", "JSONCoding", "Release030Commands"]),
+    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel", "JSONCoding"]),
 
     pure("Sources/Model/ClusterModel", [], settings: simulated),
 
@@ -437,8 +427,8 @@ let testTargets: [Target] = [
         "Tests/Fuzz/FuzzTargets",
         [
             "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol",
-            "JSONCoding", "MySQLProtocol", "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands",
-            "Release030Peers", "Replication", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+            "JSONCoding", "MySQLProtocol", "NodeConfig", "PeerProtocol", "PeerTransport", "Replication",
+            "StatementGate", "TLS", "Telemetry", "TextProtocol",
         ]
     ),
     module(
@@ -542,11 +532,11 @@ let testTargets: [Target] = [
     ),
     tests(
         "Tests/Unit/Control/TableChecksumsTests",
-        ["ClusterModel", "JSONCoding", "Release030Peers", "SchemaCatalog", "TableChecksums"]
+        ["ClusterModel", "JSONCoding", "SchemaCatalog", "TableChecksums"]
     ),
     tests(
         "Tests/Unit/Control/TelemetryTests",
-        ["ClusterModel", "Consensus", "JSONCoding", "Release030Peers", "Telemetry"]
+        ["ClusterModel", "Consensus", "JSONCoding", "Telemetry"]
     ),
     tests("Tests/Unit/MariaDB/ImportMachineTests", ["AdminAPI", "ClusterModel", "ImportMachine"]),
     tests(
@@ -557,7 +547,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Model/ClusterModelTests", ["ClusterModel"]),
     tests(
         "Tests/Unit/Platform/NodeConfigTests",
-        ["ClusterConfig", "ClusterModel", "JSONCoding", "NodeConfig", "Release030Commands", "SystemIO"]
+        ["ClusterConfig", "ClusterModel", "JSONCoding", "NodeConfig", "SystemIO"]
     ),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
@@ -572,8 +562,8 @@ let testTargets: [Target] = [
         "Tests/Unit/ReleasedFormatTests",
         [
             "AdminAPI", "ClusterConfig", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
-            "JSONCoding", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport", "Release030Commands",
-            "Release030Peers", "Replication", "ReplicationLog", "SystemIO", "TableChecksums", "Telemetry",
+            "JSONCoding", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport", "Replication",
+            "ReplicationLog", "SystemIO", "TableChecksums", "Telemetry",
         ],
         exclude: ["Golden"]
     ),

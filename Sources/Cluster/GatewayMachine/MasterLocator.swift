@@ -7,9 +7,8 @@ package struct MasterLocator {
     package typealias Heartbeat = GatewayMessage.Heartbeat
 
     private struct Link {
-        /// Nil until the first one arrives.
+        /// Both are nil until the first heartbeat arrives.
         var heartbeat: Heartbeat?
-        /// Nil for a node of release 0.3.0, which is judged only against the nodes that the gateway hears now.
         var statement: MasterHistory.Statement?
         var silentMs: Int = 0
 
@@ -53,7 +52,7 @@ package struct MasterLocator {
     /// - Parameter members: the UUIDs in the node's member list.
     package mutating func received(
         _ heartbeat: Heartbeat,
-        _ standing: GatewayMessage.Standing?,
+        _ standing: GatewayMessage.Standing,
         members: Set<String>,
         from address: NodeAddress
     ) {
@@ -61,7 +60,7 @@ package struct MasterLocator {
         survey?.answered.insert(address)
         links[address] = Link(
             heartbeat: heartbeat,
-            statement: standing.map { MasterHistory.Statement(standing: $0, heartbeat: heartbeat, members: members) }
+            statement: MasterHistory.Statement(standing: standing, heartbeat: heartbeat, members: members)
         )
         failures[address] = nil
         if heartbeat.slot != nil { isRevoked = false }
@@ -99,7 +98,7 @@ package struct MasterLocator {
         var informed: [NodeAddress: Link] = links.filter {
             $0.value.heartbeat?.knowsMaster == true && $0.value.statement.flatMap(history.objection) == nil
         }
-        let known: [NodeAddress: Link] = informed.filter { $0.value.statement.map(history.concerns) ?? true }
+        let known: [NodeAddress: Link] = informed.filter { $0.value.statement.map(history.concerns) == true }
         if !known.isEmpty { informed = known }
         let epoch: UInt64? = informed.values.compactMap { $0.heartbeat?.epoch }.max()
         let claimants: [NodeAddress] = informed.filter {

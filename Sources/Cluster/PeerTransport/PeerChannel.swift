@@ -6,7 +6,6 @@ import JSONCoding
 import NodeConfig
 package import NodeCore
 package import PeerProtocol
-import Release030Peers
 package import Replication
 
 /// The client side of a peer connection. It connects, authenticates, and then reports incoming frames as events.
@@ -28,7 +27,6 @@ package import Replication
     private var channel: Channel?
     private var machine: RPCClientMachine
     private var frameReader = FrameReader()
-    private var lastRequest: PeerRequest?
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
 
@@ -89,18 +87,7 @@ package import Replication
 
     /// Sends a request. Call this only after `ready`, and after the response to the previous request.
     package func sendRequest(_ request: PeerRequest) {
-        lastRequest = request
-        let isCurrent: Bool = machine.serverFeatures.contains(.controlMessages)
-        perform(machine.sendRequest(isCurrent ? .message(JSON.encode(request)) : .ask(request.releasedFields ?? [])))
-    }
-
-    private func reply(in frame: Frame) -> PeerReply {
-        switch (frame, lastRequest) {
-        case (.message(let bytes), _): JSON.decode(bytes) ?? .failed
-        case (.response(let rows), let request?): PeerReply(releasedRows: rows, to: request)
-        case (.requestFailed(let fields), let request?): PeerReply(releasedFailure: fields, to: request)
-        default: .failed
-        }
+        perform(machine.sendRequest(JSON.encode(request)))
     }
 
     package func requestSnapshot(_ kind: SnapshotKind) { perform(machine.requestSnapshot(kind)) }
@@ -126,7 +113,7 @@ package import Replication
             switch action {
             case .send(let frame): channel?.write { frame.encode(into: &$0) }
             case .ready: onEvent?(.ready)
-            case .responseReceived(let frame): onEvent?(.answered(reply(in: frame)))
+            case .responseReceived(let message): onEvent?(.answered(JSON.decode(message) ?? .failed))
             case .snapshot(let step): onEvent?(.snapshot(step))
             case .close(let refusal): closeAndReport(refusal)
             }

@@ -16,9 +16,10 @@ extension Frame {
     enum Kind: UInt8 {
         case challenge = 1
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted,
-            snapshotQueued, snapshotData, snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt,
-            members, moreEvents, packedMoreEvents, profile
-        case message, features
+            snapshotQueued, snapshotData, snapshotDone, readIndex, readAnswer
+        // Releases before 0.4.0 used the numbers 18 to 20.
+        case resumeAt = 21
+        case members, moreEvents, packedMoreEvents, profile, message, features
 
         var carriesLogEvents: Bool { self == .events || self == .moreEvents || isCompressedLog }
         var isCompressedLog: Bool { self == .packedEvents || self == .packedMoreEvents }
@@ -133,21 +134,12 @@ extension Frame {
             w.writeString(value.digest)
             w.writePosition(value.position)
             return .snapshotDone
-        case .ask(let fields):
-            w.writeFields(fields)
-            return .ask
-        case .response(let rows):
-            w.writeRows(rows)
-            return .response
         case .message(let bytes):
             w.bytes = bytes
             return .message
         case .features(let features):
             w.writeFields(features.map(\.rawValue))
             return .features
-        case .requestFailed(let fields):
-            w.writeFields(fields)
-            return .requestFailed
         }
     }
 
@@ -225,9 +217,6 @@ extension Frame {
             else { return nil }
             return .readAnswer(number, position, refusal: refusal)
         case .committed: return r.readCommitLimit().map { .committed($0) }
-        case .ask: return r.readFields().map { .ask($0) }
-        case .response: return r.readRows().map { .response($0) }
-        case .requestFailed: return r.readFields().map { .requestFailed($0) }
         case .gone: return r.readString(max: 4096).map { .gone($0) }
         case .heartbeat: return heartbeat(&r)
         case .ack:

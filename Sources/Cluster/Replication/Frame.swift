@@ -66,16 +66,10 @@ package enum Frame: Equatable, Sendable {
             self.position = position
         }
     }
-    /// Between peers: an RPC request, as a list of fields.
-    case ask([String?])
-    /// The RPC response, as rows of fields.
-    case response([[String?]])
-    /// The reason that an RPC request failed.
-    case requestFailed([String?])
-    /// A `PeerRequest` or a `PeerReply` as JSON. The three frames above are those of release 0.3.0.
+
+    /// Between peers: a `PeerRequest` or a `PeerReply` as JSON.
     case message([UInt8])
-    /// A server of peer requests sends this before `welcome`, unless the client speaks only the protocol of release
-    /// 0.3.0.
+    /// A server of peer requests sends this before `welcome`.
     case features([Feature])
 
     package struct Challenge: Equatable, Sendable {

@@ -9,8 +9,8 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
 
     package init(_ number: UInt8) { self.number = number }
 
-    /// This release speaks the protocol of release 0.3.0, and its own, in which a server announces its features.
-    package static let oldestSupported: ProtocolVersion = ProtocolVersion(3)
+    /// Release 0.4.0 has introduced this version, in which a server announces its features.
+    package static let oldestSupported: ProtocolVersion = ProtocolVersion(4)
     package static let newestSupported: ProtocolVersion = ProtocolVersion(4)
 
     package static func < (a: ProtocolVersion, b: ProtocolVersion) -> Bool { a.number < b.number }
@@ -66,15 +66,14 @@ package struct NodeProfile: Equatable, Sendable {
     package var snapshotCount: Int?
     /// The fingerprint of the sender's copy of the cluster's configuration.
     package var configurationFingerprint: String?
-    /// Whether a slave has received its last transaction over a link. After a snapshot, and in release 0.3.0, this is
-    /// false.
+    /// Whether a slave has received its last transaction over a link. After a snapshot, this is false.
     package var hasJournalFiles: Bool = false
     /// Whether a slave asks to be a voter.
     package var wantsVote: Bool = true
     /// Whether a slave's own settings say that the master should be in its site.
     package var isInPreferredSite: Bool = false
 
-    /// The series of the sender's MariaDB. Release 0.3.0 does not send it.
+    /// The series of the sender's MariaDB.
     package var series: ServerSeries?
     /// From a master, the series of its slaves.
     package var slaveSeries: [NodeID: ServerSeries] = [:]
@@ -152,7 +151,7 @@ package struct NodeProfile: Equatable, Sendable {
 }
 
 extension LinkRefusal {
-    /// The refusal for a release before 0.3.0. It uses a reason code that every release knows, so both nodes log the
+    /// The refusal for a release before 0.4.0. It uses a reason code that every release knows, so both nodes log the
     /// message.
     package static let earlyRelease: LinkRefusal = LinkRefusal(
         .badFrame,

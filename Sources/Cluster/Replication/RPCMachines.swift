@@ -3,13 +3,13 @@ package import ClusterModel
 /// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one
 /// request at a time.
 ///
-///     challenged ──hello──► ready ──ask──► answering ──sendResponse()──► ready …
+///     challenged ──hello──► ready ──message──► answering ──sendResponse()──► ready …
 ///                             └─snapshotWanted──► sendingSnapshot ──finishSnapshot()──► ready
 package struct RPCServerMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// Execute the request in this `message` or `ask` frame, then call `sendResponse`.
-        case executeRequest(Frame)
+        /// Execute the request in this message, then call `sendResponse`.
+        case executeRequest([UInt8])
         /// Send a snapshot of the database, then call `finishSnapshot` or `refuse`.
         case sendSnapshot(SnapshotKind)
         /// Close the connection after flushing pending output.
@@ -60,11 +60,11 @@ package struct RPCServerMachine: Sendable {
             guard hello.supportedVersions.newest >= .oldestSupported else { return refuse(.earlyRelease) }
             state = .ready
             clientHello = hello
-            let features: [Action] =
-                hello.supportedVersions.newest > .oldestSupported ? [.send(.features(Feature.all))] : []
-            return features + [
-                .send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))
-            ]
+            let welcome: Frame.Welcome = Frame.Welcome(
+                id: ownID,
+                proof: identity.masterProof(challenge, hello, id: ownID)
+            )
+            return [.send(.features(Feature.all)), .send(.welcome(welcome))]
         // A node also looks for a silent member at its configured master address. The client is not authenticated, so
         // its text is not used.
         case (.challenged, .refused(let refusal)) where refusal.reason == .idTaken:
@@ -73,9 +73,9 @@ package struct RPCServerMachine: Sendable {
         case (.ready, .refused(let refusal)):
             state = .closed
             return [.close(refusal)]
-        case (.ready, .ask), (.ready, .message):
+        case (.ready, .message(let request)):
             state = .answering
-            return [.executeRequest(frame)]
+            return [.executeRequest(request)]
         case (.ready, .snapshotWanted(let kind)):
             state = .sendingSnapshot
             return [.sendSnapshot(kind)]
@@ -83,17 +83,16 @@ package struct RPCServerMachine: Sendable {
             (_, .members), (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
             (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued),
-            (_, .snapshotData), (_, .snapshotDone), (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features):
+            (_, .snapshotData), (_, .snapshotDone), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
-    package mutating func sendResponse(_ frame: Frame, nowMs: Int) -> [Action] {
+    package mutating func sendResponse(_ message: [UInt8], nowMs: Int) -> [Action] {
         guard state == .answering else { return [] }
         lastHeardMs = nowMs
         state = .ready
-        return [.send(frame)]
+        return [.send(.message(message))]
     }
 
     /// Call this once the whole snapshot was sent.
@@ -118,15 +117,15 @@ package struct RPCServerMachine: Sendable {
 
 /// The client side of a peer RPC connection.
 ///
-///     connected ──challenge──► greeted ──welcome──► ready ──sendRequest()──► awaitingResponse ──response──► ready …
+///     connected ──challenge──► greeted ──welcome──► ready ──sendRequest()──► awaitingResponse ──message──► ready …
 ///                                                     └─requestSnapshot()──► receivingSnapshot ──snapshotDone──► ready
 package struct RPCClientMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
         /// The server is authenticated as the expected node, so `sendRequest` may be called.
         case ready
-        /// A `message`, `response` or `requestFailed` frame for the last request.
-        case responseReceived(Frame)
+        /// The message that answers the last request.
+        case responseReceived([UInt8])
         case snapshot(SnapshotStep)
         case close(LinkRefusal)
     }
@@ -155,7 +154,8 @@ package struct RPCClientMachine: Sendable {
     private let expectedServerUUID: String?
     private var hello: Frame.Hello
     private var state = State.connected
-    package private(set) var serverFeatures: [Feature] = []
+    /// A server before release 0.4.0 announces none.
+    private var serverFeatures: [Feature] = []
 
     /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the
     /// client; its nonce must be 32 random bytes that are used only for this connection.
@@ -219,11 +219,12 @@ package struct RPCClientMachine: Sendable {
             else {
                 return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
             }
+            guard serverFeatures.contains(.controlMessages) else { return refuse(.earlyRelease) }
             state = .ready
             return [.ready]
-        case (.awaitingResponse, .response), (.awaitingResponse, .requestFailed), (.awaitingResponse, .message):
+        case (.awaitingResponse, .message(let response)):
             state = .ready
-            return [.responseReceived(frame)]
+            return [.responseReceived(response)]
         case (.receivingSnapshot, .snapshotQueued(let ahead)): return [.snapshot(.queued(ahead: Int(ahead)))]
         case (.receivingSnapshot(let bytes), .snapshotData(let piece)):
             state = .receivingSnapshot(bytes: bytes + UInt64(piece.count))
@@ -238,18 +239,17 @@ package struct RPCClientMachine: Sendable {
             (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone),
             (_, .heartbeat), (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued),
-            (_, .snapshotData), (_, .snapshotDone), (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features):
+            (_, .snapshotData), (_, .snapshotDone), (_, .message), (_, .features):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
     /// The previous request must have received its response.
-    package mutating func sendRequest(_ frame: Frame) -> [Action] {
+    package mutating func sendRequest(_ message: [UInt8]) -> [Action] {
         precondition(state != .awaitingResponse, "one request at a time")
         guard state == .ready else { return [] }
         state = .awaitingResponse
-        return [.send(frame)]
+        return [.send(.message(message))]
     }
 
     /// Requests a snapshot of the peer's database.

@@ -113,8 +113,7 @@ package struct ReceiverMachine: Sendable {
         case (.receiving, .committed(let commitment)): return [.committed(commitment)]
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members),
             (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed),
-            (_, .readIndex), (_, .readAnswer), (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted),
+            (_, .readIndex), (_, .readAnswer), (_, .message), (_, .features), (_, .snapshotWanted),
             (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }

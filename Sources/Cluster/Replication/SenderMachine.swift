@@ -87,8 +87,7 @@ package struct SenderMachine: Sendable {
         case (.shipping, .ack(let ack)), (.welcomed, .ack(let ack)): return [.progressed(ack)]
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members),
             (_, .events), (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed),
-            (_, .readIndex), (_, .readAnswer), (_, .ask),
-            (_, .response), (_, .requestFailed), (_, .message), (_, .features), (_, .snapshotWanted),
+            (_, .readIndex), (_, .readAnswer), (_, .message), (_, .features), (_, .snapshotWanted),
             (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone):
             return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }

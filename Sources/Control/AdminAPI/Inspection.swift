@@ -33,7 +33,7 @@ package struct Inspection: Equatable, Sendable {
         case diverging
         /// The IDs of the members to which this node cannot connect, each with the reason.
         case unreachable
-        /// The address that this node has tried for each of those members. Release 0.3.0 reports none.
+        /// The address that this node has tried for each of those members.
         case unreachableAddress = "unreachable_address"
         /// The features of this node that a master may need, such as a port, a certificate or a plugin. The value is
         /// the kind.

@@ -52,12 +52,6 @@ package struct BackupClient {
     func prove() throws(CommandFailure) { _ = try run(.prove) }
 
     package func restore(_ request: TableRestoreRequest) throws(CommandFailure) {
-        let isPlain: Bool = !request.table.table.isEmpty && !request.keepsForeignKeys && !request.keepsTriggers
-        if !isPlain, try client.overview().master?.features.contains(.controlMessages) == false {
-            throw CommandFailure(
-                "the master runs an older release, which restores only the rows of one table; finish the upgrade first"
-            )
-        }
         let (original, copy): (String, String) =
             request.table.table.isEmpty
             ? (request.table.database, request.copy.database) : ("\(request.table)", "\(request.copy)")

@@ -4,7 +4,6 @@ package import Console
 import Glibc
 import JSONCoding
 import Maintenance
-import Release030Commands
 import SystemIO
 package import Telemetry
 
@@ -17,8 +16,6 @@ package final class ClusterClient {
 
     private let access: NodeAccess
     private var connection: CommandConnection?
-    /// The features of the node at the other end of `connection`. It is nil until that node has been asked.
-    private var features: [Feature]?
 
     package init(_ access: NodeAccess) { self.access = access }
 
@@ -29,7 +26,7 @@ package final class ClusterClient {
         do throws(CommandConnection.Failure) {
             // The node may have closed an idle connection. A command is never sent twice, so the check comes first.
             if (try? connection?.request(".ping")) == nil {
-                (connection, features) = (try CommandConnection.open(access), nil)
+                connection = try CommandConnection.open(access)
             }
             guard let connection else { throw .unreachable("there is no connection") }
             return try connection.request(line, timeoutMs: timeoutMs)
@@ -58,10 +55,7 @@ package final class ClusterClient {
             )
         case .refused(.unknownCommand, _):
             return CommandFailure(
-                """
-                \(access.endpoint) runs an older release; restart it on this one: ddbnode console \(access.endpoint) \
-                -e .restart
-                """
+                "\(access.endpoint) runs a release that lacks this command: " + DDBVersion.upgradeAdvice
             )
         case .refused(.auth, let message):
             return CommandFailure("\(access.endpoint) rejected the login: \(message)", .usage)
@@ -77,42 +71,19 @@ package final class ClusterClient {
 
     /// Sends a request to a node, through the one that this client is connected to.
     package func send(_ request: AdminRequest, to node: Int) throws(CommandFailure) -> AdminReply {
-        let reply: AdminReply?
-        if try readFeatures().contains(.controlMessages) {
-            reply = try run(.control(request), on: node).adminReply
-        } else {
-            guard let line = request.releasedLine else {
-                throw CommandFailure(
-                    "\(access.endpoint) runs an older release, which lacks this command; finish the upgrade first"
-                )
-            }
-            let found: CommandConnection.Reply = try run(.released(request, line: line), on: node)
-            reply = AdminReply(
-                releasedRows: found.rows.isEmpty ? found.fields.map { [$0, $1] } : found.rows,
-                to: request
-            )
-        }
-        guard let reply else { throw .malformedReply(of: node) }
+        guard let reply = try run(.control(request), on: node).adminReply else { throw .malformedReply(of: node) }
         return reply
     }
 
-    private func readFeatures() throws(CommandFailure) -> [Feature] {
-        if let features { return features }
-        var found: [Feature] = []
-        do throws(CommandFailure) {
-            if case .features(let list)? = try request(AdminCommand.control(.features).relayableLine ?? "").adminReply {
-                found = list
-            }
-        } catch {
-            guard error.refusal == .unknownCommand else { throw error }
-        }
-        features = found
-        return found
-    }
-
+    /// Fails for a cluster with a node before release 0.4.0, so that no plan restarts a node that it would then refuse.
     package func overview() throws(CommandFailure) -> ClusterOverview {
         guard let overview = ClusterOverview(rows: try request(".cluster").rows) else {
             throw CommandFailure("the reply to .cluster is malformed")
+        }
+        if let node = overview.members.first(where: { $0.state != nil && $0.features.isEmpty }) {
+            throw CommandFailure(
+                "node \(node.id) runs a release that is too old for this command: " + DDBVersion.upgradeAdvice
+            )
         }
         return overview
     }

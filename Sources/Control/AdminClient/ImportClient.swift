@@ -142,9 +142,6 @@ package struct ImportClient {
                 """
             )
         }
-        guard cluster.master?.features.contains(.controlMessages) != false else {
-            throw CommandFailure("the master runs an older release; finish the upgrade first")
-        }
         let missing: [ImportFinding] = try findings(of: .allow(accounts: accounts, addresses: addresses))
         let summary: String =
             """

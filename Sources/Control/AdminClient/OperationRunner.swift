@@ -114,11 +114,7 @@ package struct OperationRunner {
                 terminal.warn("acknowledged writes may have been lost")
             }
         case .setVote(let id, let votes): try setVote(of: id, to: votes, followsPromotion: followsPromotion)
-        case .preferSite(let site):
-            try ConfigSession(client).apply(
-                ConfigChange([ClusterKeys.preferredSite: site]),
-                followsPromotion: followsPromotion
-            )
+        case .preferSite(let site): try ConfigSession(client).apply(ConfigChange([ClusterKeys.preferredSite: site]))
         case .remove(let id): try client.run(.remove(nodeID(id)), on: cluster.master?.id ?? cluster.reportedBy)
         case .rebuild(let id): try rebuild(id, cluster)
         case .restart(let id):
@@ -190,8 +186,8 @@ package struct OperationRunner {
             return terminal.warn(message)
         }
         try changeVoteInMemberList(of: id, to: votes)
-        // The node's own default and a master of release 0.3.0 follow this entry.
-        try ConfigSession(client).apply(change, followsPromotion: followsPromotion)
+        // The node's own default follows this entry.
+        try ConfigSession(client).apply(change)
         guard isReachable else { return }
         try client.wait(for: "the vote of node \(id)", seconds: timeoutSeconds, terminal) {
             let now: ClusterOverview? = try? client.overview()

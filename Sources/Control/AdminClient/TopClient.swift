@@ -17,11 +17,7 @@ package struct TopClient {
     package init(_ client: ClusterClient, _ terminal: Terminal) { (self.client, self.terminal) = (client, terminal) }
 
     private func send(_ request: AdminRequest) throws(CommandFailure) -> AdminReply {
-        let cluster: ClusterOverview = try client.overview()
-        guard cluster.member(cluster.reportedBy)?.features.contains(.controlMessages) != false else {
-            throw CommandFailure("node \(cluster.reportedBy) runs an older release, which lacks this command")
-        }
-        return try client.send(request, to: cluster.reportedBy)
+        try client.send(request, to: client.overview().reportedBy)
     }
 
     package func showPeriod(since: Moment, until: Moment) throws(CommandFailure) {

@@ -82,12 +82,6 @@ package struct UpgradeClient {
         guard let master = cluster.master?.id else {
             throw CommandFailure("the cluster has no master now; see ddbnode status", .unavailable)
         }
-        if let node = cluster.members.first(where: { $0.state != nil && !$0.features.contains(.orderedConfiguration) })
-        {
-            throw CommandFailure(
-                "node \(node.id) runs an older release of ddbnode; upgrade that first, with ddbnode restart --rolling"
-            )
-        }
         var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: .now)
         facts.record = try state(of: master).record
         for node in cluster.members where node.isWorking { facts.origins[node.id] = try? state(of: node.id).origin }
@@ -126,9 +120,7 @@ package struct UpgradeClient {
 
     private func changeRecord(_ change: (inout UpgradeRecord) -> Void) throws(CommandFailure) {
         let session: ConfigSession = try ConfigSession(client)
-        // A master of release 0.3.0 never returns its role to an older series, so it needs no record.
-        guard let master = session.cluster.master, master.features.contains(.orderedConfiguration) else {
-            guard session.cluster.master == nil else { return }
+        guard let master = session.cluster.master else {
             throw CommandFailure("the cluster has no master now; run the command again", .unavailable)
         }
         var record: UpgradeRecord = try state(of: master.id).record

@@ -72,9 +72,6 @@ import TableChecksums
         switch event {
         case .ready: pendingHandshake?.resolve(.success(()))
         case .answered(.verify(let reply)): pendingReply?.resolve(.success(reply))
-        // Release 0.3.0 answers with this text.
-        case .answered(.verifyFailed(.failed("this version does not know that request"))):
-            pendingReply?.resolve(.failure(.unknownRequest))
         case .answered(.verifyFailed(let error)): pendingReply?.resolve(.failure(error))
         case .answered: pendingReply?.resolve(.failure(.unknownRequest))
         case .snapshot: break  // Snapshots are requested only over a separate connection.

@@ -307,7 +307,7 @@ extension VerifyParticipant {
             // A table that is dropped during the query is reported as missing.
             shape = nil
         }
-        // Other clusters have one series, and may have nodes of release 0.3.0, which read the column itself.
+        // Other clusters have one series, so all their nodes read the column itself.
         if context.database.server?.files?.origin.hasLateEndOfTime != false { periodEnd = nil }
         lastTable = shape.map {
             (name, $0.replacing { $0.name == periodEnd && $0.type == "timestamp" ? $0.asEndOfTime : $0 })

@@ -7,7 +7,6 @@ package import JoinTokens
 import Maintenance
 import NodeConfig
 import NodeLogging
-import Release030Commands
 import Replication
 import Telemetry
 
@@ -57,7 +56,7 @@ package struct ClusterJoiner {
         leading.set("role", (installation.isWitness ? NodeKind.witness : .slave).rawValue)
         leading.set("master", grant.master == installation.address ? token.issuer : grant.master)
         let shared: ClusterConfiguration =
-            grant.layers.flatMap { ClusterConfiguration(releasedText: $0.cluster) } ?? .init()
+            grant.layers.flatMap { ClusterConfiguration(entriesText: $0.cluster) } ?? .init()
         let hasOwnBackups: Bool = !installation.isWitness && shared[ClusterKeys.repository] == nil
         var configuration = installation.configuration(
             leading,

@@ -16,7 +16,7 @@ package struct ClusterOverview: Equatable, Sendable {
         package var site: String = ""
         /// Whether the node is meant to have no vote.
         package var isNonVoter: Bool = false
-        /// It is empty unless both this node and the one that answered announce features.
+        /// It is empty if this node does not answer, or if it or the node that answered has a release before 0.4.0.
         package var features: [Feature] = []
         /// A phrase that follows "node N".
         package var problem: String?

@@ -2,7 +2,6 @@ import AdminAPI
 import BlockingClient
 import ClusterModel
 import ImportMachine
-import Release030Commands
 
 /// The durable state of an import: rows of the replicated table `ddbnode.import`, from which any master continues.
 final class ImportRecord {
@@ -70,9 +69,9 @@ final class ImportRecord {
         return state
     }
 
-    func rows(_ key: Key) -> [[String]] { CommandMessage.decode(self[key]) ?? [] }
+    func rows(_ key: Key) -> [[String]] { HexRows.decode(self[key]) ?? [] }
     func list(_ key: Key) -> [String] { rows(key).first ?? [] }
-    static func encode(_ list: [String]) -> String { CommandMessage.encode([list]) }
+    static func encode(_ list: [String]) -> String { HexRows.encode([list]) }
 
     /// Every copy of the programs and the accounts replaces these notes.
     static func isAboutRefusedObject(_ note: String) -> Bool { note.contains(" was left out") }

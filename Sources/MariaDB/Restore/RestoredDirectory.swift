@@ -8,7 +8,6 @@ import JSONCoding
 import LocalDatabase
 import MariaDBServer
 package import NodeConfig
-import Release030Commands
 import SystemIO
 
 /// A data directory that a restore has made, and on which no node has run. Its file `restored` has what `ddbnode init`
@@ -38,7 +37,7 @@ package struct RestoredDirectory {
     }
 
     package func hasAccount(_ user: String) -> Bool {
-        CommandMessage.decode(fields["users"] ?? "")?.first?.contains(user) == true
+        HexRows.decode(fields["users"] ?? "")?.first?.contains(user) == true
     }
 
     /// Whether a restore by this plan would give the same data.
@@ -137,7 +136,7 @@ package struct RestoredDirectory {
         fields["time"] = restored.time.text
         fields["administrator"] = start.hasAdministrator ? "yes" : nil
         fields["configuration"] = JSON.line(start.configuration)
-        fields["users"] = CommandMessage.encode([start.users])
+        fields["users"] = HexRows.encode([start.users])
         for (index, note) in start.notes.enumerated() { fields["note.\(index)"] = note }
         fields.merge(Fields.prefixed("environment.", restored.environment.fields)) { $1 }
         try writeRecord()

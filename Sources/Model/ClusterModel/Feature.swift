@@ -1,5 +1,6 @@
-/// An ability that a process announces to its peers. A peer ignores the features that it does not know, and release
-/// 0.3.0 announces none.
+/// An ability that a process announces to its peers. A peer ignores the features that it does not know.
+///
+/// Every supported release has the first two. Release 0.4.0 falls back to older formats unless they are announced.
 package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     /// The process reads and writes control messages as JSON.
     package static let controlMessages: Feature = Feature(rawValue: "control-messages")

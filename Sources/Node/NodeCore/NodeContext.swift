@@ -8,7 +8,6 @@ package import LocalDatabase
 package import MariaDBConnector
 package import NodeConfig
 package import NodeLogging
-import Release030Commands
 package import Replication
 package import ReplicationLog
 package import TLS
@@ -76,7 +75,7 @@ package import Telemetry
     private func summarizeConfiguration() {
         let values: [String: String] = clusterConfiguration.values
         configurationFingerprint = Digests.hex(
-            Array(Digests.sha256(Array(clusterConfiguration.releasedText.utf8)).prefix(12))
+            Array(Digests.sha256(Array(clusterConfiguration.entriesText.utf8)).prefix(12))
         )
         sites = SiteMap(
             Dictionary(values.compactMap { key, site in NodeEntry.site.node(in: key).map { ($0, site) } }) { first, _ in

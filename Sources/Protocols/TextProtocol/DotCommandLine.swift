@@ -1,7 +1,6 @@
 package import AdminAPI
 import ClusterModel
 import JSONCoding
-import Release030Commands
 
 /// The result of parsing a line that begins with a dot.
 enum DotCommandLine: Equatable {
@@ -61,7 +60,7 @@ enum DotCommandLine: Equatable {
         case ".token": parseToken(&words)
         case ".join": parseJoin(&words)
         case ".on": parseRelayed(&words)
-        case ".import", ".backup", ".config", ".rotate": parseReleased(name, &words)
+        case ".import", ".backup", ".config", ".rotate": parseAction(name, &words)
         case ".control":
             words.restAfterBlank().flatMap { $0.count <= messageBytesMax ? JSON.decode($0) : nil }.map {
                 .command(.admin(.control($0)))
@@ -146,10 +145,10 @@ enum DotCommandLine: Equatable {
     /// The message can hold the certificates of a store's CA.
     private static let messageBytesMax: Int = 256 << 10
 
-    private static func parseReleased(_ name: String, _ words: inout ArgumentScanner) -> DotCommandLine? {
+    private static func parseAction(_ name: String, _ words: inout ArgumentScanner) -> DotCommandLine? {
         guard let action = words.next(), case let message = words.next() ?? "",
             message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
-            let request = AdminRequest(releasedCommand: name, action: action, message: message)
+            let request = AdminRequest(dotCommand: name, action: action, message: message)
         else { return nil }
         return words.commandIfAtEnd(.admin(.released(request, line: "\(name) \(action) \(message)")))
     }

@@ -284,9 +284,9 @@ package struct SessionMachine {
                 return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
             }
             guard commit.autocommit?.hasReachedClient == false else { return replyWithError(.commitRolledBack) }
-            // The first attempt may still be on its way. If the master has not fenced its ID, only sharing that ID
-            // keeps both from committing.
-            let isFenced: Bool = state.forwarding.masterLevel >= .fencedRecovery
+            // The first attempt may still be on its way. Unless another node has answered, and so fenced its ID, only
+            // sharing that ID keeps both from committing.
+            let isFenced: Bool = state.forwarding.masterLevel != nil
             request.options = RunOptions(
                 isRepetition: true,
                 outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : commit.id

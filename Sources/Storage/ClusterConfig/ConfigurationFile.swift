@@ -3,7 +3,6 @@ import DataDirectory
 import Digests
 import JSONCoding
 import NodeConfig
-import Release030Commands
 package import SystemIO
 
 /// The reason why a node cannot read or use its settings.
@@ -85,7 +84,7 @@ extension ClusterConfiguration {
     /// A file of release 0.3.0 is read as a document that no master has stamped. The first master then combines those
     /// of all members.
     init?(stored text: some StringProtocol) {
-        guard let stored = text.hasPrefix("{") ? JSON.decode(text.utf8) : ClusterConfiguration(releasedText: text),
+        guard let stored = text.hasPrefix("{") ? JSON.decode(text.utf8) : ClusterConfiguration(entriesText: text),
             stored.isWithinLimits
         else {
             return nil

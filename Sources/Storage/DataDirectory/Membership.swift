@@ -156,7 +156,7 @@ package struct Membership: Sendable {
             let replacesForced =
                 isFromMaster && self.list.isFromForcedPromotion
                 && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
-            // A node of release 0.3.0 stores and passes on a list without its policy.
+            // Release 0.3.0 has stored each list without its policy.
             let addsPolicy: Bool =
                 list.memberSet.stamp == memberSet.stamp && memberSet.policy.words.isEmpty
                 && !list.memberSet.policy.words.isEmpty

@@ -135,13 +135,11 @@ extension LongTier {
             }
         }
 
-        @Test func `so is an autocommit write, unless a slave of the former release repeats it`() throws {
+        @Test func `so is an autocommit write, also if its slave repeats it`() throws {
             try run { cluster in
-                let (session, former, asking) = (
-                    try FrameClient(cluster.master), try FrameClient(cluster.master), try FrameClient(cluster.master)
-                )
+                let session = try FrameClient(cluster.master)
+                let asking = try FrameClient(cluster.master)
                 try session.identify(level: 3)
-                try former.identify(level: 2)
                 let (earlier, asked) = (id(1), id(2))
                 #expect(try asking.outcome(of: asked).contains("none"))
                 for isRepetition in [false, true] {
@@ -149,10 +147,8 @@ extension LongTier {
                         try session.write("INSERT INTO d.t VALUES (1, 1)", id: asked, isRepetition: isRepetition) != nil
                     )
                 }
-                #expect(try former.write("INSERT INTO d.t VALUES (2, 2)", id: asked) != nil)
-                #expect(try former.write("INSERT INTO d.t VALUES (3, 3)", id: asked, isRepetition: true) == nil)
                 #expect(try session.write("INSERT INTO d.t VALUES (4, 4)", id: earlier) == nil)
-                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "3,4")
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(id) FROM d.t") == "4")
             }
         }
 

@@ -1,6 +1,6 @@
 """Tests this build against the released commits, which it builds from the repository's history.
 
-It opens the data directories and backups of each release, and rolls clusters of the recent ones forward under writes.
+It opens the data directories and backups of each release, and rolls a cluster of the latest one forward under writes.
 """
 
 from __future__ import annotations
@@ -25,11 +25,13 @@ from ScriptHarness.releases import LATEST, release_binary
 # Oldest first.
 RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b", "205324c"]
 # The releases that run in one cluster with this build, and their protocol versions.
-PROTOCOLS = {"e8fe27b": "3", "205324c": "4"}
+PROTOCOLS = {"205324c": "4"}
+ADVICE = "through 0.4.0, or stop all nodes"
 # Only the release runs the statement with this column, so it marks the activity history that the release has written.
 ACTIVITY_MARK = "before_the_upgrade"
 CONFIGURATION = {"limits.statementMs": "30000", "database.options.innodb_log_buffer_size": "32M"}
 SETTINGS = {"database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}}
+VALUES_SQL = "SELECT CONCAT_WS(' ', @@time_zone, ROUND(@@long_query_time), ROUND(@@innodb_log_buffer_size / 1048576), @@lock_wait_timeout)"
 SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "CREATE USER clerk@localhost IDENTIFIED BY 'secret'"]
 
 
@@ -131,6 +133,17 @@ def replace(node: Node, binary: str) -> None:
     node.start().wait_until_serving()
 
 
+def replace_all(nodes: Cluster, binary: str) -> None:
+    """Makes the manual's full stop."""
+    master = nodes.master()
+    for node in nodes.gateways + [node for node in nodes.nodes if node is not master] + [master]:
+        node.stop()
+    for node in nodes.nodes + nodes.gateways:
+        node.binary = binary
+        node.start()
+    nodes.wait_until_well()
+
+
 def require_setting(nodes: Cluster, key: str, value: str) -> None:
     for node in nodes.nodes:
 
@@ -193,7 +206,7 @@ def meet_early_release(commit: str, new: str) -> None:
             log = next(node.log for node in nodes.nodes if node.binary == new)
 
             def names_release(log: Path = log) -> bool:
-                return "through 0.3.0, or stop all nodes" in log.read_text()
+                return ADVICE in log.read_text()
 
             wait("the log names the old release", names_release)
     print(f"{commit}: a node that meets it says so", flush=True)
@@ -209,12 +222,53 @@ def serve_gateway_after_upgrade(commit: str, new: str) -> None:
             try:
                 return not gateway.run_by_driver("SELECT 1")
             except CheckError as error:
-                return "too old for gateways" in str(error)
+                return "too old for this gateway" in str(error)
 
         wait("the application's error names the old release", names_release, 30)
         replace(node, new)
         wait("the gateway serves", lambda: gateway.run_by_driver("SELECT 1") == "1", 30)
     print(f"{commit}: a gateway says that it is too old", flush=True)
+
+
+def refuse_gateway_and_rolling_restart(commit: str, new: str) -> None:
+    """This build restarts no node of the release, and tells the application of the release's gateway that it is too old."""
+    old = release_binary(commit)
+    with cluster(SETTINGS) as nodes:
+        node = nodes.add(old)
+        command = subprocess.run([new, "restart", node.address, "--rolling", "--yes"], capture_output=True, text=True, timeout=60, check=False)
+        require(command.returncode != 0 and ADVICE in command.stderr, f"a rolling restart has the reply {command.stdout}{command.stderr}")
+        replace(node, new)
+        gateway = nodes.add_gateway(old, failover={"clientWaitMs": 1000})
+
+        def names_release() -> bool:
+            try:
+                return not gateway.run_by_driver("SELECT 1")
+            except CheckError as error:
+                return "upgrade it to 0.4.0 or later" in str(error)
+
+        wait("the application's error names the gateway's release", names_release, 30)
+    print(f"{commit}: its gateway and a rolling restart of its cluster are refused", flush=True)
+
+
+def keep_settings_in_full_stop(commit: str, new: str) -> None:
+    """In release 0.3.0, SET GLOBAL hides an option, and every option waits for a restart. A full stop keeps all values, and completes the changes."""
+    old = release_binary(commit)
+    with cluster(dict(SETTINGS)) as nodes:
+        found(nodes, commit).finish()
+        nodes.master().run("SET GLOBAL time_zone = '+03:00'", "SET GLOBAL long_query_time = 7")
+        for option, value in (("long_query_time", "5"), ("lock_wait_timeout", "77")):
+            output(old, "config", "set", nodes.master().address, f"database.options.{option}", value)
+        replace_all(nodes, new)
+
+        def require_values(expected: str) -> None:
+            wait(f"new sessions have {expected}", lambda: {node.run_by_driver(VALUES_SQL) for node in nodes.nodes + nodes.gateways} == {expected})
+            output(new, "config", "diff", nodes.master().address)
+
+        require_values("+03:00 7 32 77")
+        output(new, "config", "set", nodes.master().address, "database.options.long_query_time", "5")
+        require_values("+03:00 5 32 77")
+        require(all('"stamp"' in (node.data / "cluster.config").read_text() for node in nodes.nodes), "a node has not migrated its file")
+    print(f"{commit}: a full stop has kept all settings", flush=True)
 
 
 def repository_format(repository: Path) -> str:
@@ -330,15 +384,13 @@ def follow_manual(commit: str, new: str) -> None:
         nodes.add(str(installed))
         nodes.wait_until_well()
         gateways, address = [nodes.add_gateway(release_binary(commit)), nodes.add_gateway(new)], nodes.master().address
-        # In release 0.3.0, SET GLOBAL hides an option, and every option waits for a restart.
         nodes.master().run("SET GLOBAL time_zone = '+03:00'", "SET GLOBAL long_query_time = 7")
         for option, value in (("innodb_log_buffer_size", "32M"), ("long_query_time", "5"), ("lock_wait_timeout", "77")):
             reply = output(installed, "config", "set", address, f"database.options.{option}", value)
-            is_pending = option == "innodb_log_buffer_size" or not has_histories(commit)
+            is_pending = option == "innodb_log_buffer_size"
             require(("A restart is needed" in reply) == is_pending, f"{option} has the reply {reply}")
-        if has_histories(commit):
-            nodes.master().run("SET GLOBAL long_query_time = 7")
-            mark_activity(nodes)
+        nodes.master().run("SET GLOBAL long_query_time = 7")
+        mark_activity(nodes)
         for gateway in gateways:
             wait("the gateway serves", functools.partial(gateway.run_by_driver, "SELECT 1"))
         script = """for row in $(seq $1 2 20000); do [ -e stop ] && break; echo "INSERT INTO shop.t VALUES ($row);"; echo $row >> sent
@@ -358,12 +410,10 @@ def follow_manual(commit: str, new: str) -> None:
             wait(f"all nodes run {version} and use its protocol", lambda: all(map(is_complete, nodes.nodes)))
 
         def require_values(expected: str) -> None:
-            sql = "SELECT CONCAT_WS(' ', @@time_zone, ROUND(@@long_query_time), ROUND(@@innodb_log_buffer_size / 1048576), @@lock_wait_timeout)"
-            found = [node.run_by_driver(sql) for node in nodes.nodes + gateways]
+            found = [node.run_by_driver(VALUES_SQL) for node in nodes.nodes + gateways]
             require(set(found) == {expected}, f"new sessions have {found}, not {expected}")
             output(installed, "config", "diff", address)
-            if has_histories(commit):
-                require_histories(nodes, str(installed), "lock_wait_timeout")
+            require_histories(nodes, str(installed), "lock_wait_timeout")
 
         try:
             wait("the sessions write", lambda: {("0",), ("1",)} <= set(map(tuple, nodes.master().run("SELECT id FROM shop.t"))))
@@ -371,7 +421,6 @@ def follow_manual(commit: str, new: str) -> None:
             require_values("+03:00 7 32 77")
             output(installed, "config", "set", address, "database.options.long_query_time", "5")
             require_values("+03:00 5 32 77")
-            require(all('"stamp"' in (node.data / "cluster.config").read_text() for node in nodes.nodes), "a node has not migrated its file")
             if commit == LATEST:
                 # A step that Docs/Upgrading.md lists for the way back belongs here.
                 install(release_binary(commit))
@@ -416,23 +465,20 @@ def replace_views(commit: str, new: str) -> None:
             return [node.log.read_text().count('msg="taking a snapshot"') for node in (second, third)]
 
         snapshots = count_snapshots()
-        # A rolling restart gives a node the new program in its former sandbox.
-        replace(third, new)
-        second.may_chown = True
-        replace(second, new)
         replace_view(1, "ERR 35")
-        first.run(".switchover 2")
-        # The old slave stops at this statement, and rebuilds itself.
+        # A node that restarts itself gets the new program in its former sandbox.
+        second.may_chown = True
+        replace_all(nodes, new)
+        if nodes.master() is not second:
+            nodes.master().run(".switchover 2")
         replace_view(2, "")
-        replace(first, new)
-        replace_view(3, "")
         require(snapshots == count_snapshots(), "a new node has rebuilt itself")
         require("restart" in third.status()["health"], f"node 3 does not report its sandbox: {third.status()['health']}")
         writer.finish()
         writer.require_nothing_lost()
         nodes.verify(new)
         restore_and_compare(nodes, new, repository, set(writer.acknowledged))
-        require(nodes.nodes[-1].run("SELECT * FROM shop.v") == [["3"]], "the restored cluster has a former view")
+        require(nodes.nodes[-1].run("SELECT * FROM shop.v") == [["2"]], "the restored cluster has a former view")
     print(f"{commit}: the views that it has replaced in its sandbox replicate and restore", flush=True)
 
 
@@ -500,8 +546,10 @@ def main() -> None:
         else:
             meet_early_release(commit, new)
         if commit == "e8fe27b":
+            refuse_gateway_and_rolling_restart(commit, new)
+            keep_settings_in_full_stop(commit, new)
             replace_views(commit, new)
-        if commit in ("0543cd3", "a461fd2"):
+        if commit in ("0543cd3", "a461fd2", "e8fe27b"):
             serve_gateway_after_upgrade(commit, new)
         stop_all(commit, new)
 

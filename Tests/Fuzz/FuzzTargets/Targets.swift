@@ -10,8 +10,6 @@ import MySQLProtocol
 import NodeConfig
 import PeerProtocol
 import PeerTransport
-import Release030Commands
-import Release030Peers
 import Replication
 import StatementGate
 import TLS
@@ -162,16 +160,12 @@ private func frames(_ input: UnsafeRawBufferPointer) {
 private func peers(_ input: UnsafeRawBufferPointer) {
     let text = String(decoding: input, as: UTF8.self)
     _ = Membership.parse(text)
-    let fields = text.split(separator: "\t", omittingEmptySubsequences: false).map { $0 == "-" ? nil : String($0) }
     _ = (
         VerifyScope(text), JSON.decode(input, as: PeerRequest.self), JSON.decode(input, as: PeerReply.self),
         JSON.decode(input, as: GatewayMessage.self)
     )
-    for request in [PeerRequest(releasedFields: fields), .election(.peerStatus), .monitoring(.report)].compactMap(
-        \.self
-    ) {
-        _ = PeerReply(releasedRows: [fields, fields, fields, fields], to: request)
-    }
+    _ = GatewayMessage(openingPayload: input)
+    _ = HexRows.decode(text)
 }
 
 private func forwarded(_ input: UnsafeRawBufferPointer) {
@@ -201,7 +195,7 @@ private func config(_ input: UnsafeRawBufferPointer) {
     _ = SettingsSource(file: "node.json").load(Array(input))
     for found in [
         JSON.decode(input, as: ClusterConfiguration.self),
-        ClusterConfiguration(releasedText: String(decoding: input, as: UTF8.self)),
+        ClusterConfiguration(entriesText: String(decoding: input, as: UTF8.self)),
     ] {
         _ = found.map { SettingsSource(file: nil).load(cluster: $0.values) }
     }

@@ -4,7 +4,6 @@ import Consensus
 import Foundation
 import JSONCoding
 import PeerProtocol
-import Release030Peers
 import TableChecksums
 import Telemetry
 import Testing
@@ -164,23 +163,6 @@ struct ControlMessageTests {
         #expect(
             Moment(wireText: "2027-02-30T00:00:00Z") == nil
                 && Moment(wireText: "2027-01-01T00:00:00Z") == Moment(seconds: 1_798_761_600)
-        )
-    }
-
-    @Test func `a command's result survives the encoding of release 0_3_0`() {
-        let request = PeerRequest.command(line: ".status", operatorName: "o")
-        for reply: PeerReply in [
-            .refused(code: "NOT-READY", message: "m"),
-            .command(.fields([.bareKey("k"), .text("t", "1"), .number("n", 1)])),
-            .command(.table(AdminTable(["a", "b"], [["1", nil]]))),
-        ] {
-            #expect(
-                JSON.line(PeerReply(releasedRows: reply.releasedRows(to: request).rows, to: request))
-                    == JSON.line(reply)
-            )
-        }
-        #expect(
-            JSON.line(PeerReply(releasedRows: [["table", "a"], ["1", "2"]], to: request)) == JSON.line(PeerReply.failed)
         )
     }
 }

@@ -1,19 +1,18 @@
-import AdminAPI
 import ClusterModel
 import JSONCoding
 import Testing
 
-@testable import Release030Commands
+@testable import AdminAPI
 
-/// The hexadecimal texts are in the encoding of release 0.3.0, whose nodes and subcommands may be in the same cluster.
+/// The messages and replies of `.import` and `.backup`, as release 0.3.0 has offered them.
 struct ReleasedCommandTests {
     private let source = ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: "a b/,ä")
     private let moment = Moment(seconds: 86_400)
 
     @Test func `the encoding keeps any text`() {
         let rows = [["a b/,", ""], ["\n😀"]]
-        #expect(CommandMessage.decode(CommandMessage.encode(rows)) == rows)
-        #expect(CommandMessage.decode("6x") == nil)
+        #expect(HexRows.decode(HexRows.encode(rows)) == rows)
+        #expect(HexRows.decode("6x") == nil)
     }
 
     @Test func `import requests keep their released encoding`() {
@@ -25,12 +24,8 @@ struct ReleasedCommandTests {
         ]
         for (request, message) in requests {
             #expect(ImportRequest(request.action, message: message) == request)
-            #expect(AdminRequest.importing(request).releasedLine == ".import \(request.action.rawValue) \(message)")
             let numbered = ImportWorkerRequest(number: 7, request)
-            #expect(
-                JSON.decode(JSON.encode(numbered)) == numbered
-                    && ImportRequest(request.action, message: request.message) == request
-            )
+            #expect(JSON.decode(JSON.encode(numbered)) == numbered)
         }
         #expect(ImportRequest(.start, message: "") == nil)
     }
@@ -38,23 +33,35 @@ struct ReleasedCommandTests {
     @Test func `newer requests and differences survive their encoding`() {
         var source = ImportSource(address: NodeAddress(host: "h", port: 1), user: "u", password: "")
         source.trustedCAs = "-----BEGIN\n"
-        let requests: [ImportRequest] = [
-            .start(source), .verify(id: "c1", accepted: ["a.b:c,d", "é"]),
-            .recopy(QualifiedName(database: "a", table: "b.c")),
-            .cutover(CutoverOptions(reverse: false, accepted: ["x"], waitsForReadOnly: true)),
+        let requests: [(ImportRequest, [[String]])] = [
+            (
+                .start(source),
+                [["verified_address", "h:1"], ["user", "u"], ["password", ""], ["ca", "-----BEGIN\n"]]
+            ),
+            (
+                .verify(id: "c1", accepted: ["a.b:c,d", "é"]),
+                [["id", "c1"], ["accepted", HexRows.encode([["a.b:c,d", "é"]])]]
+            ),
+            (.recopy(QualifiedName(database: "a", table: "b.c")), [["database", "a"], ["table", "b.c"]]),
+            (
+                .cutover(CutoverOptions(reverse: false, accepted: ["x"], waitsForReadOnly: true)),
+                [["reverse", "false"], ["accepted", "78"], ["wait", "true"]]
+            ),
         ]
-        for request in requests {
+        for (request, fields) in requests {
             let numbered = ImportWorkerRequest(number: 7, request)
-            #expect(
-                JSON.decode(JSON.encode(numbered)) == numbered
-                    && ImportRequest(request.action, message: request.message) == request
-            )
+            #expect(JSON.decode(JSON.encode(numbered)) == numbered)
+            #expect(ImportRequest(request.action, message: HexRows.encode(fields)) == request)
         }
         var report = ImportReport()
         report.differences = [
             ImportDifference("a", source: "1", cluster: ""), ImportDifference("b", source: "", cluster: "2"),
         ]
-        #expect(ImportReport(rows: report.rows) == report)
+        let differences = [
+            ["difference", "a"], ["difference_source", "1"], ["difference_cluster", ""],
+            ["difference", "b"], ["difference_source", ""], ["difference_cluster", "2"],
+        ]
+        #expect(report.rows.suffix(6) == differences[...])
     }
 
     @Test func `an import's report keeps its released fields`() {
@@ -65,7 +72,22 @@ struct ReleasedCommandTests {
             ["total_bytes", "5"], ["request", "revert"],
             ["note", "one"], ["note", "two"],
         ]
-        let report = ImportReport(rows: rows + [["of_a_later_release", "x"]])
+        var report = ImportReport()
+        report.copiedBytes = 1
+        report.cutoverMs = 2
+        report.problem = ImportReport.Problem("e", isTransient: false)
+        report.lagMs = 3
+        report.lastError = "l"
+        report.phase = .cutOver
+        report.position = "b.000001:4"
+        report.isReverse = true
+        report.secondsLeft = 4
+        report.source = "u@h:1"
+        report.hasSourceWrites = true
+        report.step = "s"
+        report.totalBytes = 5
+        report.request = "revert"
+        report.notes = ["one", "two"]
         #expect(report.rows == rows)
         let messages: [ImportWorkerMessage] = [
             .answered(number: 1, answer: .report(report)), .answered(number: 2, answer: .refused("no\n")),
@@ -97,7 +119,6 @@ struct ReleasedCommandTests {
         ]
         for (request, action, message) in requests {
             #expect(BackupRequest(action, message: message) == request)
-            #expect(AdminRequest.backup(request).releasedLine == ".backup \(action.rawValue) \(message)")
         }
     }
 
@@ -108,10 +129,7 @@ struct ReleasedCommandTests {
             (.done(changes: [change]), [["done", "true"], ["row", "74,67,,64726f70,,"]]),
         ]
         for (status, rows) in statuses {
-            #expect(
-                AdminReply.job(status).releasedTable.rows == rows
-                    && AdminReply(releasedRows: rows, to: .backup(.status(job: "j"))) == .job(status)
-            )
+            #expect(AdminReply.job(status).dotCommandTable.rows == rows)
         }
     }
 }

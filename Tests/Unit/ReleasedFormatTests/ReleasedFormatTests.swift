@@ -17,9 +17,6 @@ import TableChecksums
 import Telemetry
 import Testing
 
-@testable import Release030Commands
-@testable import Release030Peers
-
 /// The wire and disk formats of each release. `ReleasedInterfaces` in the cluster tier checks what needs a running
 /// node.
 @Suite struct ReleasedFormatTests {
@@ -97,8 +94,7 @@ import Testing
             "snapshotQueued": .snapshotQueued(ahead: 1),
             "snapshotData": .snapshotData([1, 2, 3]),
             "snapshotDone": .snapshotDone(.init(bytes: 3, digest: Array(proof.prefix(16)), position: early)),
-            "readIndex": .readIndex(3), "readAnswer": .readAnswer(3, early, refusal: ""), "ask": .ask(["a", nil]),
-            "response": .response([["a", nil]]), "requestFailed": .requestFailed(["busy"]),
+            "readIndex": .readIndex(3), "readAnswer": .readAnswer(3, early, refusal: ""),
             "resumeAt": .resumeAt(.start), "members": .members("stamp 2.7\n"), "moreEvents": .moreEvents([1, 2, 3]),
             "packedMoreEvents": .packedEvents(count: 9, isMore: true, [1, 2, 3]),
             "message": .message([1, 2, 3]), "features": .features([.controlMessages, .orderedConfiguration]),
@@ -113,7 +109,9 @@ import Testing
 
     @Test func `every frame is read and written as it was released`() throws {
         let (golden, frames) = (try bytes("frames.txt", of: ["0543cd3", "a461fd2", "205324c"]), try frames())
-        #expect(Set(golden.keys) == Set(frames.keys))
+        let retired = ["ask", "response", "requestFailed"]
+        #expect(Set(golden.keys) == Set(frames.keys).union(retired))
+        for name in retired { #expect(throws: LinkRefusal.self) { try decode(golden[name] ?? []) } }
         for (name, frame) in frames {
             var encoded: [UInt8] = []
             frame.encode(into: &encoded)
@@ -122,7 +120,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [[], [2, 1], [3, 1]] as [[UInt8]]) func `a node before 0_3_0 is refused with advice`(
+    @Test(arguments: [[], [2, 1], [3, 1], [4, 3]] as [[UInt8]]) func `a node before 0_4_0 is refused with advice`(
         versions: [UInt8]
     ) throws {
         let identity = LinkIdentity(cluster: "ddb", uuid: "a", prove: nil, equal: ==)
@@ -131,25 +129,19 @@ import Testing
         var link = SenderMachine(identity, master: one, epoch: .first, nonce: random, timeoutMs: 1000, nowMs: 0)
         var server = RPCServerMachine(identity, own: one, epoch: .first, nonce: random, idleMsMax: 1000, nowMs: 0)
         let answers = ["\(link.received(.hello(hello), nowMs: 0))", "\(server.received(.hello(hello), nowMs: 0))"]
-        #expect(answers.allSatisfy { $0.contains("through 0.3.0") == (versions.first != 3) })
-        #expect(!answers[1].contains("features"), "release 0.3.0 does not know that frame")
-    }
-
-    @Test func `every peer request is understood and written the same way`() throws {
-        for line in try lines("requests.txt", of: ["0543cd3", "a461fd2", "e8fe27b"]) where line.last != "force" {
-            var fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
-            if fields == ["configuration", "text"] { fields[1] = "limits.statementMs 1 d899ca84 30000\n" }
-            let written: [String?]? =
-                line[0].hasSuffix("-reply")
-                ? ElectionReply(fields)?.fields : PeerRequest(releasedFields: fields)?.releasedFields
-            #expect(written == fields, "\(line)")
-        }
+        let isSupported = versions.first == 4
+        #expect(answers.allSatisfy { $0.contains("through 0.4.0") != isSupported })
+        #expect(answers[1].contains("control-messages") == isSupported, "release 0.4.0 needs that feature")
     }
 
     @Test(arguments: ["e8fe27b", "205324c"]) func `forwarded frames are read and written as they were released`(
         release: String
     ) throws {
         for (name, frame) in try bytes("forwarded-frames.txt", of: [release]) {
+            if name == "identity", release == "e8fe27b" {
+                #expect(frame.withUnsafeBytes { ForwardedRequest($0) } == nil, "its level is too old")
+                continue
+            }
             var written = [UInt8]()
             let request = try #require(frame.withUnsafeBytes { ForwardedRequest($0) }, "\(name)")
             request.encode(into: &written)
@@ -167,13 +159,15 @@ import Testing
         }
     }
 
-    @Test func `every message of a gateway's link is understood and written the same way`() throws {
-        for line in try lines("gateway-messages.txt", of: ["e8fe27b"]) {
+    @Test func `the opening messages of a gateway's link are understood and written the same way`() throws {
+        for line in try lines("gateway-messages.txt", of: ["205324c"]) {
             let payload = line.map { $0 == "EMPTY" ? [] : Array($0.utf8) }.flatMap { [UInt8($0.count)] + $0 }
-            #expect(
-                payload.withUnsafeBytes { GatewayMessage(releasedPayload: $0) }?.sanitized.releasedPayload == payload,
-                "\(line)"
-            )
+            let message = payload.withUnsafeBytes { GatewayMessage(openingPayload: $0) }?.sanitized
+            if case .report(let report)? = message {
+                #expect(report.openingPayload == payload, "\(line)")
+            } else {
+                #expect(message == .revoked && line == ["revoked"], "\(line)")
+            }
         }
     }
 
@@ -185,7 +179,7 @@ import Testing
                 && configuration["database.options.innodb_log_buffer_size"] == "32M"
         )
         let stored = try String(contentsOf: data.appending(path: "cluster.config"), encoding: .utf8)
-        #expect(configuration.releasedText == String(stored.drop { $0 != "\n" }.dropFirst()))
+        #expect(configuration.entriesText == String(stored.drop { $0 != "\n" }.dropFirst()))
 
         let directory = try FileTree.createTemporary(prefix: "ddbnode-config")
         defer { try? FileTree.remove(directory) }

@@ -14,7 +14,7 @@ package enum ConfigRequest: Equatable, Codable, Sendable {
     case backupKey
     /// Tests the repository that the change names.
     case probeBackup(ConfigChange, probe: RepositoryProbe)
-    /// Gives one node entries that the sender has numbered. Release 0.3.0 changes the configuration in this way.
+    /// Gives one node entries that the sender has numbered. It is the request of `.config set`.
     case merge(ClusterConfiguration, isBackupAccess: Bool)
 
     var auditText: String? {

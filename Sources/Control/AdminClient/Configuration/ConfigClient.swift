@@ -77,9 +77,9 @@ package struct ConfigClient {
 
     /// Lists the latest changes of all keys, or of one.
     package func history(of key: String?, limit: Int) throws(CommandFailure) {
-        guard session.cluster.member(newestNode)?.features.contains(.orderedConfiguration) == true,
-            case .history(let all) = try client.send(.config(.history), to: newestNode)
-        else { throw CommandFailure("release 0.3.0 keeps no history of the configuration; finish the upgrade first") }
+        guard case .history(let all) = try client.send(.config(.history), to: newestNode) else {
+            throw .malformedReply(of: newestNode)
+        }
         let changes: [ClusterConfiguration.Change] = all.filter { $0.key == key ?? $0.key }.suffix(limit)
         let rows: [[String?]] = changes.map { [$0.time.text, $0.key, $0.value, $0.formerValue, $0.command, $0.author] }
         let names: [String] = ["time", "key", "value", "former_value", "command", "by"]

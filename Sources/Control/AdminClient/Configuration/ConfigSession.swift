@@ -1,7 +1,6 @@
 import AdminAPI
 import ClusterModel
 import NodeConfig
-import Release030Commands
 import SystemIO
 import Telemetry
 
@@ -27,12 +26,7 @@ struct ConfigSession {
     }
 
     /// Returns the settings of the nodes that have the change. The others fetch it from the master.
-    ///
-    /// - Parameter followsPromotion: whether the change must prevail over those that excluded nodes of release 0.3.0
-    ///   make meanwhile.
-    @discardableResult func apply(_ change: ConfigChange, followsPromotion: Bool = false) throws(CommandFailure)
-        -> [Int: ConfigReport]
-    {
+    @discardableResult func apply(_ change: ConfigChange) throws(CommandFailure) -> [Int: ConfigReport] {
         guard let master = cluster.master else {
             throw CommandFailure(
                 """
@@ -44,14 +38,10 @@ struct ConfigSession {
         }
         let revision: Int
         do throws(CommandFailure) {
-            if master.features.contains(.orderedConfiguration) {
-                guard case .changed(let stored) = try client.send(.config(.change(change)), to: master.id) else {
-                    throw .malformedReply(of: master.id)
-                }
-                revision = stored
-            } else {
-                revision = try applyToEachNode(change, master: master.id, followsPromotion: followsPromotion)
+            guard case .changed(let stored) = try client.send(.config(.change(change)), to: master.id) else {
+                throw .malformedReply(of: master.id)
             }
+            revision = stored
         } catch {
             if error.refusal == .noQuorum || error.refusal == .notMaster {
                 throw CommandFailure(error.message, .unavailable)
@@ -66,36 +56,6 @@ struct ConfigSession {
             )
         }
         return awaitSettings(revision: revision, keys: Array(change.values.keys))
-    }
-
-    private func applyToEachNode(_ change: ConfigChange, master: Int, followsPromotion: Bool) throws(CommandFailure)
-        -> Int
-    {
-        let voters: [Int] = cluster.members.filter(\.votes).map(\.id)
-        let writer: ReleasedConfigWriter = ReleasedConfigWriter(
-            change,
-            reports: reports,
-            master: master,
-            voters: voters,
-            followsPromotion: followsPromotion
-        )
-        guard writer.hasQuorum else {
-            throw .refused(
-                .noQuorum,
-                "nothing was changed, because no majority of the voting nodes answers; see ddbnode status"
-            )
-        }
-        for (node, request) in writer.checks {
-            do throws(CommandFailure) { _ = try client.settings(request, of: node) } catch {
-                throw .refused(.badRequest, "nothing was changed, because node \(node) refuses: \(error.message)")
-            }
-        }
-        for (node, request) in writer.stores {
-            do throws(CommandFailure) { _ = try client.settings(request, of: node) } catch {
-                if node == master { throw error }
-            }
-        }
-        return writer.revision
     }
 
     /// A slave applies a change when it has the document, and the transaction that ends a `SET GLOBAL` of the same
@@ -121,14 +81,6 @@ struct ConfigSession {
 
 extension ConfigReport.Setting {
     var isFromSetGlobal: Bool { origin == SettingOrigin.setGlobal.rawValue }
-}
-
-extension CommandFailure {
-    fileprivate static func refused(_ code: ProtocolErrorCode, _ message: String) -> CommandFailure {
-        var failure: CommandFailure = CommandFailure(message)
-        failure.refusal = code
-        return failure
-    }
 }
 
 extension ClusterClient {

@@ -1,6 +1,6 @@
 import AdminAPI
 import BlockingClient
-import Release030Commands
+import ClusterModel
 import SystemIO
 
 /// Compares the source with the cluster at one binlog position, while both sides continue.
@@ -66,7 +66,7 @@ final class Comparison {
 
     func store(as id: String) throws(OperationFailure) {
         try record.commit([
-            .comparison: id, .differences: CommandMessage.encode(unexpected.prefix(Self.storedMax).map(\.row)),
+            .comparison: id, .differences: HexRows.encode(unexpected.prefix(Self.storedMax).map(\.row)),
         ])
     }
 

@@ -1,7 +1,6 @@
 import AdminAPI
 import BlockingClient
 import ClusterModel
-import Release030Commands
 import StatementGate
 
 /// The objects that must be copied again. Until then, the cluster lacks these tables, and the follower skips their
@@ -56,7 +55,7 @@ final class StaleObjects {
         let positions: [QualifiedName: SourcePosition] = readPositions.merging(read) { $1 }
         let own: [ImportRecord.Key: String] = [
             .needsCopy: remaining.isEmpty ? "" : "true", .staleTables: Self.encode(remaining),
-            .readPositions: CommandMessage.encode(positions.map { [$0.database, $0.table, "\($1)"] }),
+            .readPositions: HexRows.encode(positions.map { [$0.database, $0.table, "\($1)"] }),
         ]
         try record.commit(own.merging(changes) { $1 })
         tables = remaining
@@ -71,7 +70,7 @@ final class StaleObjects {
     }
 
     private static func encode(_ names: Set<QualifiedName>) -> String {
-        CommandMessage.encode(names.map { [$0.database, $0.table] })
+        HexRows.encode(names.map { [$0.database, $0.table] })
     }
 
     /// A child's rows need their parents, and the binlog omits what a cascade does to them.

@@ -15,7 +15,6 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
-import Release030Commands
 import SessionRuntime
 import Slave
 import Telemetry
@@ -123,7 +122,7 @@ import Telemetry
             case .control(let request): try perform(request, for: sender, done: done)
             case .released(let request, _):
                 try perform(request, for: sender) {
-                    done($0.map { if case .control(let reply) = $0 { .table(reply.releasedTable) } else { $0 } })
+                    done($0.map { if case .control(let reply) = $0 { .table(reply.dotCommandTable) } else { $0 } })
                 }
             case .relayed(let id, let command): relay.send(command, to: id, for: sender, done: done)
             case .remove(let id): try remove(id, done: done)

@@ -8,7 +8,6 @@ import JoinTokens
 import NodeConfig
 import NodeCore
 import NodeLogging
-import Release030Commands
 import Replication
 import SystemIO
 import TLS
@@ -138,11 +137,11 @@ import TLS
                 "the configuration of the node that issued the token has an error; run ddbnode doctor there"
             )
         }
-        // Release 0.3.0 does not know this key, and a later one writes it by itself.
+        // A joining node writes `failover.whenUnavailable` by itself.
         let inherited: [String] = own.origins.filter { $0.value == .defaults && $0.key != ClusterKeys.whenUnavailable }
             .map(\.key)
         return JoinGrant.Layers(
-            cluster: context.clusterConfiguration.releasedText,
+            cluster: context.clusterConfiguration.entriesText,
             settings: own.settings.sharedSettingsJSON(and: inherited),
             options: Dictionary(own.settings.database.options.map { ($0.name, $0.value) }) { first, _ in first }
         )

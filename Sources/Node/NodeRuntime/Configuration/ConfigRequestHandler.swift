@@ -11,7 +11,6 @@ import EventLoop
 import LocalDatabase
 import NodeConfig
 import NodeCore
-import Release030Commands
 import Slave
 import StatementGate
 import SystemIO
@@ -22,6 +21,8 @@ import SystemIO
 
     private static let checkQueue: DispatchQueue = DispatchQueue(label: "ddbnode.option-check")
     private static let keyBytesMax: Int = 4096
+    /// The most by which the entries of `.config set` may be ahead of this node's revision.
+    private static let revisionLeadMax: Int = 1 << 20
 
     let node: any NodeServices
     let globals: GlobalVariablesKeeper
@@ -77,12 +78,11 @@ import SystemIO
         }
     }
 
-    /// A command of release 0.3.0 sends its entries to every node. A slave leaves them to its master, and fetches them
-    /// from there.
+    /// `.config set` may be sent to any node. A slave leaves the entries to its master, and fetches them from there.
     private func merge(_ entries: ClusterConfiguration, isBackupAccess: Bool) throws(ReplyError) -> ConfigReport {
         try requireAllowed(ConfigChange(entries.entries.mapValues(\.value), isBackupAccess: isBackupAccess))
         guard entries.isWithinLimits,
-            entries.revision <= context.clusterConfiguration.revision + AdminRequest.revisionLeadMax
+            entries.revision <= context.clusterConfiguration.revision + Self.revisionLeadMax
         else {
             throw ReplyError(.badRequest, "the change is malformed; send it with ddbnode config")
         }

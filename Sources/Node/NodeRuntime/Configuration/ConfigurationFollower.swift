@@ -87,16 +87,7 @@ import Telemetry
     private func fetched(_ document: ClusterConfiguration) {
         // A new node learns its master's epoch only with its link.
         let epoch: Epoch = max(node.elections.epoch, document.stamp.epoch)
-        if document.isStamped {
-            if copy.isReplaced(by: document, in: epoch) { adopt(document) }
-        } else if case var merged = copy.merging(document), merged != copy, merged.isWithinLimits {
-            // The master runs release 0.3.0. Its changes must prevail over the copies of earlier epochs.
-            merged.stamp =
-                copy.isStamped
-                ? ClusterConfiguration.Stamp(epoch: epoch, version: copy.stamp.version + 1)
-                : ClusterConfiguration(entries: merged.entries).stamp
-            adopt(merged)
-        }
+        if copy.isReplaced(by: document, in: epoch) { adopt(document) }
     }
 
     @discardableResult private func adopt(_ document: ClusterConfiguration) -> Bool {

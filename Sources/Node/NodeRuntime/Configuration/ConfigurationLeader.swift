@@ -103,7 +103,7 @@ import PeerTransport
         return writer?.isReady == true ? .configuration(context.clusterConfiguration) : .failed
     }
 
-    /// Takes the entries of a command of release 0.3.0. Returns false unless this node is master and has stored them.
+    /// Takes the entries of `.config set`. Returns false unless this node is master and has stored them.
     func merge(_ entries: ClusterConfiguration) -> Bool {
         amend { $0.merging(entries) }
         return writer?.isReady == true && context.clusterConfiguration.merging(entries) == context.clusterConfiguration

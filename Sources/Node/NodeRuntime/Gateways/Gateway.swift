@@ -235,8 +235,10 @@ import TextFrontEnd
         case .defaults: descriptions[address, default: Description()].defaults = message
         case .heartbeat(let heartbeat):
             // A node that has not joined a cluster yet has no list.
-            guard let node = descriptions[address], let list = node.members else { return locator.dialed(address) }
-            locator.received(heartbeat, node.standing, members: Set(list.keys), from: address)
+            guard let node = descriptions[address], let list = node.members, let standing = node.standing else {
+                return locator.dialed(address)
+            }
+            locator.received(heartbeat, standing, members: Set(list.keys), from: address)
             followMaster()
             if address == master { masterHeardMs = EventLoop.nowMs() }
         case .kill(let request, let kill):

@@ -3,7 +3,6 @@ import EventLoop
 import JSONCoding
 import MySQLProtocol
 import PeerProtocol
-import Release030Peers
 
 /// Either end of the link between a gateway and a node.
 @LoopActor final class GatewayChannel: ChannelHandler {
@@ -12,6 +11,9 @@ import Release030Peers
         /// The node has answered the greeting with this error of the text protocol. No packet is long enough to begin
         /// like one.
         case refused(String)
+        /// The peer has begun without its features, as only a release before 0.4.0 does. No event follows, and the
+        /// receiver must close the link.
+        case earlyRelease
         case closed(ChannelCloseReason)
     }
 
@@ -20,7 +22,7 @@ import Release030Peers
     private var reader: PacketReader = PacketReader(payloadBytesMax: GatewayMessage.bytesMax)
     private var hasReceived: Bool = false
     private var hasSentFeatures: Bool = false
-    private var peerFeatures: [Feature] = []
+    private var hasReceivedFeatures: Bool = false
 
     /// The caller must make this the channel's handler.
     init(_ channel: Channel, onEvent: @escaping @LoopActor (Event) -> Void) {
@@ -32,11 +34,12 @@ import Release030Peers
     /// The link ends if the peer has not read the earlier messages.
     func send(_ message: GatewayMessage) {
         guard !channel.isOutputFull else { return channel.close() }
-        // Release 0.3.0 ignores this message.
         if !hasSentFeatures { write(JSON.encode(GatewayMessage.features(Feature.all))) }
         hasSentFeatures = true
-        if let payload = peerFeatures.contains(.controlMessages) ? JSON.encode(message) : message.releasedPayload {
-            write(payload)
+        if case .report(let report) = message, !hasReceivedFeatures {
+            write(report.openingPayload)
+        } else {
+            write(JSON.encode(message))
         }
     }
 
@@ -64,10 +67,12 @@ import Release030Peers
         var message: GatewayMessage?
         do throws(PacketError) {
             while try reader.deliverNext({
-                message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(releasedPayload: $0)
+                message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(openingPayload: $0)
             }) {
-                if case .features(let features)? = message {
-                    peerFeatures = features
+                if case .features? = message {
+                    hasReceivedFeatures = true
+                } else if !hasReceivedFeatures {
+                    onEvent.take()?(.earlyRelease)
                 } else if let message {
                     onEvent?(.message(message.sanitized))
                 }

@@ -101,8 +101,7 @@ import Telemetry
             let reason: String =
                 version == GatewayMessage.version
                 ? "it has \(Self.linksMax) gateways already" : "its release is too old for this gateway"
-            channel.write(Array("ERR BAD-REQUEST HY000 \(reason)\n".utf8))
-            return channel.closeWhenSent()
+            return refuse(channel, because: reason)
         }
         lastNumber += 1
         let link: Link = Link(GatewayChannel(channel) { [self, number = lastNumber] in handle($0, from: number) })
@@ -110,6 +109,11 @@ import Telemetry
         channel.replaceHandler(to: link.channel)
         rest.withUnsafeBytes { link.channel.received($0) }
         if !isTickScheduled { tick() }
+    }
+
+    private func refuse(_ channel: Channel, because reason: String) {
+        channel.write(Array("ERR BAD-REQUEST HY000 \(reason)\n".utf8))
+        channel.closeWhenSent()
     }
 
     private func handle(_ event: GatewayChannel.Event, from number: Int) {
@@ -130,6 +134,9 @@ import Telemetry
         case .message(.killed(let request, let outcome)) where pendingKills[request]?.link == number:
             pendingKills.removeValue(forKey: request)?.done(outcome)
         case .message: break
+        case .earlyRelease:
+            links[number] = nil
+            refuse(link.channel.channel, because: "the gateway's release is too old: upgrade it to 0.4.0 or later")
         case .refused, .closed: links[number] = nil
         }
     }

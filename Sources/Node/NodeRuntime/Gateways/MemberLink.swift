@@ -14,7 +14,8 @@ import TLS
     }
 
     private static let connectTimeoutMs: Int = 1500
-    private static let oldRelease: String = "runs a release before 0.3.0, which is too old for gateways: upgrade it"
+    private static let oldRelease: String =
+        "runs a release that is too old for this gateway: " + DDBVersion.upgradeAdvice
 
     private let loop: EventLoop
     private let address: NodeAddress
@@ -80,6 +81,7 @@ import TLS
                 because: words.dropFirst().first == "UNKNOWN-COMMAND"
                     ? Self.oldRelease : "refuses this gateway: \(words.last ?? "")"
             )
+        case .earlyRelease: restart(because: Self.oldRelease)
         case .closed(.tlsFailed):
             restart(because: asksForReason ? "does not accept the gateway's key, or runs a release before 0.3.0" : nil)
         case .closed: restart(because: "has closed the connection")

@@ -12,7 +12,6 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
-import Release030Peers
 import Replication
 import SessionRuntime
 import Snapshots
@@ -30,9 +29,6 @@ import TextProtocol
     private var rpcMachine: RPCServerMachine
     private var frameReader = FrameReader()
     private var worker: VerifyWorker?
-    /// Whether the request that is being answered has the format of release 0.3.0.
-    private var isReleasedFormat: Bool = false
-    private var request: PeerRequest?
     private var snapshotSender: SnapshotSender?
     private(set) var isAuthenticated = false
 
@@ -94,7 +90,7 @@ import TextProtocol
                     if let peer = rpcMachine.clientHello { node.elections.recordPeerAddress(peer) }
                 }
                 channel.write { frame.encode(into: &$0) }
-            case .executeRequest(let frame): answer(frame)
+            case .executeRequest(let message): answer(message)
             case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
                 if refusal.reason == .idTaken, let peer = rpcMachine.clientHello {
@@ -109,9 +105,8 @@ import TextProtocol
         }
     }
 
-    private func answer(_ frame: Frame) {
-        if case .message(let bytes) = frame { (request, isReleasedFormat) = (JSON.decode(bytes), false) }
-        if case .ask(let fields) = frame { (request, isReleasedFormat) = (PeerRequest(releasedFields: fields), true) }
+    private func answer(_ message: [UInt8]) {
+        let request: PeerRequest? = JSON.decode(message)
         guard let peer = rpcMachine.clientHello, let id = NodeID(rawValue: peer.id), let request, request.isWellFormed
         else { return send(.failed) }
         let isMember: Bool = node.context.membership.memberSet.members.contains { $0.uuid == peer.uuid }
@@ -201,13 +196,7 @@ import TextProtocol
     }
 
     private func send(_ reply: PeerReply) {
-        let frame: Frame
-        if isReleasedFormat, case let (rows, isFailure) = reply.releasedRows(to: request) {
-            frame = isFailure ? .requestFailed(rows[0]) : .response(rows)
-        } else {
-            frame = .message(JSON.encode(reply))
-        }
-        perform(rpcMachine.sendResponse(frame, nowMs: EventLoop.nowMs()))
+        perform(rpcMachine.sendResponse(JSON.encode(reply), nowMs: EventLoop.nowMs()))
     }
 
     func outputDrained() { snapshotSender?.drained() }

@@ -36,7 +36,7 @@ package struct ForwardedIdentity: Equatable, Sendable {
 }
 
 extension ForwardedIdentity {
-    /// Returns nil if the session's ID is invalid.
+    /// Returns nil if the session's ID is invalid, or the slave's release is too old.
     init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         guard let id = SessionID(try reader.integer(UInt32.self)) else { return nil }
         self.init(
@@ -44,7 +44,8 @@ extension ForwardedIdentity {
             isBoundToMaster: try reader.integer(UInt8.self) != 0,
             lastInsertID: try reader.integer(UInt64.self)
         )
-        level = ForwardingLevel(rawValue: try reader.integer(UInt8.self)) ?? .current
+        guard let slaveLevel = ForwardingLevel(peerLevel: try reader.integer(UInt8.self)) else { return nil }
+        level = slaveLevel
         mayHaveLostSequenceValues = try reader.integer(UInt8.self) != 0
     }
 }

@@ -39,7 +39,7 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
         }
     }
 
-    /// A node's place in its cluster's history. It precedes the node's heartbeats, except in release 0.3.0.
+    /// A node's place in its cluster's history. It precedes the node's heartbeats.
     package struct Standing: Equatable, Codable, Sendable {
         package var uuid: String
         /// The last forced promotion in the past of the node's side.

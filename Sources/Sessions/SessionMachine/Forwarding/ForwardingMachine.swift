@@ -126,7 +126,8 @@ package struct ForwardingMachine {
     /// The details of the last report, until `statementEnded` applies them.
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
-    package private(set) var masterLevel: ForwardingLevel = .checkedReplay
+    /// Nil until a master has accepted the connection.
+    package private(set) var masterLevel: ForwardingLevel?
     /// The term in which the master has accepted the connection.
     private(set) var masterTerm: MasterTerm?
     /// A master that has refused an ID with its COMMIT will probably do so again, so the connection then does without.
@@ -220,7 +221,6 @@ package struct ForwardingMachine {
         guard let step = exchange.steps.first else {
             return finishExchange(exchange.loginFields.map { .succeeded(fields: $0) } ?? .rejected(.interrupted))
         }
-        if case .checkNames = step, masterLevel < .fencedRecovery { return finishExchange(.succeeded()) }
         exchange.replyEnd = nil
         exchange.hasRelayedReply = false
         guard exchange.sentAheadCount == 0 else {
@@ -231,18 +231,8 @@ package struct ForwardingMachine {
             step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
         if case .greeting = step { return actions }
         guard !exchange.options.isEmpty else { return actions }
-        var options: RunOptions = exchange.options
-        guard case .statement(let statement) = step else { return announcement + actions }
-        if masterLevel < .fencedRecovery {
-            // Such a master looks for a hidden write only in a plain read.
-            let kind: Classification = statement.classification
-            if options.isRepetition, !session.pins.mayHaveTransaction, kind.isRepeatableRead, !kind.isPlainRead {
-                return finishExchange(.rejected(.masterConnectionLost))
-            }
-            options.pinnedValues?.insertID = 0
-            options.pinnedValues?.term = nil
-        }
-        return [.sendOptions(options)] + actions
+        guard case .statement = step else { return announcement + actions }
+        return [.sendOptions(exchange.options)] + actions
     }
 
     /// The master delays other sessions' inserts during every step of a replay.
@@ -253,7 +243,6 @@ package struct ForwardingMachine {
     /// Call this when the first step of a new session has been sent. The client's own request waits for the replies to
     /// all these steps.
     private mutating func sendAhead() -> [Action] {
-        guard masterLevel.reusesConnections else { return [] }
         let steps: ArraySlice<ForwardingStep> = exchange.steps.dropFirst().prefix(ForwardingStep.sentAheadCountMax - 1)
             .prefix(while: \.maySendAhead)
         exchange.sentAheadCount = steps.count
@@ -283,9 +272,7 @@ package struct ForwardingMachine {
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greetingAccepted(level: ForwardingLevel = .checkedReplay, term: MasterTerm? = nil)
-        -> [Action]?
-    {
+    package mutating func greetingAccepted(level: ForwardingLevel, term: MasterTerm? = nil) -> [Action]? {
         guard case .greeting? = exchange.steps.first else { return nil }
         if !exchange.isConnectionReused { adopt(level) }
         replayProgress.recordSuccess(.greeting)
@@ -521,7 +508,9 @@ package struct ForwardingMachine {
     private mutating func replaceStaleConnection() -> [Action] {
         exchange.steps.removeAll { if case .identity = $0 { true } else { false } }
         (exchange.isConnectionReused, exchange.sentAheadCount) = (false, 0)
-        (connectionPhase, masterLevel, sendsIDWithCommit) = (.connecting, .checkedReplay, false)
+        connectionPhase = .connecting
+        masterLevel = nil
+        sendsIDWithCommit = false
         return [.disconnect, .closeIdleConnections, .connect]
     }
 
@@ -548,7 +537,7 @@ package struct ForwardingMachine {
         connectionPhase = .closed
         replayProgress = ReplayProgress()
         reportedDetails = nil
-        masterLevel = .checkedReplay
+        masterLevel = nil
         sendsIDWithCommit = false
         session.connectionClosed()
     }
@@ -580,8 +569,13 @@ package struct ForwardingMachine {
         session.settings.removeAll()
     }
 
+    package var masterSplitsRequests: Bool {
+        guard let masterLevel else { return false }
+        return masterLevel >= .splitRequests
+    }
+
     /// Whether the session has a connection to a master that knows the step `reset`.
-    package var canResetOnMaster: Bool { connectionPhase == .open && masterLevel >= .splitRequests }
+    package var canResetOnMaster: Bool { connectionPhase == .open && masterSplitsRequests }
 
     /// Returns a new machine that has this one's connection. Call this when the step `reset` has succeeded.
     func afterReset() -> ForwardingMachine {

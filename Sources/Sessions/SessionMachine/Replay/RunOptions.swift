@@ -12,7 +12,7 @@ package struct PinnedValues: Equatable, Sendable {
     package var randomSeed: UInt64
     /// The insert ID of the first run, or 0. The master pins it only if it can show that no other row has had it.
     package var insertID: UInt64
-    /// The term in which the statement has last received that ID. A node of release 0.3.0 does not know it.
+    /// The term in which the statement has last received that ID.
     package var term: MasterTerm?
 
     package init(unixTimeMicroseconds: UInt64 = 0, randomSeed: UInt64 = 0, insertID: UInt64 = 0) {

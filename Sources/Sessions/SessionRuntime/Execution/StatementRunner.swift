@@ -691,7 +691,7 @@ struct StatementRunner {
         guard lease.isActive else { return }
         // The slave knows the name only in its client's character set.
         if let name = statement.classification.database, name.contains(where: { $0 > 0x7F }),
-            let slave = scope.forwardedIdentity, slave.level >= .fencedRecovery
+            scope.forwardedIdentity != nil
         {
             scope.state.requestHadHiddenEffects()
         }

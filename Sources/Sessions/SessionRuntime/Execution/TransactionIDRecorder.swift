@@ -55,8 +55,9 @@ struct TransactionIDRecorder {
         }
         guard plan.step == .begin else { return storeInOpenTransaction(plan.id, statement, next) }
         var beginError: DatabaseError?
+        let obeysFence: Bool = plan.id.isAutomatic && scope.forwardedIdentity != nil
         let insert = {
-            insertIDRow(plan.id, obeysFence: obeysFence(statement, plan.id)) { failure in
+            insertIDRow(plan.id, obeysFence: obeysFence) { failure in
                 if let failure = beginError.map(Failure.database) ?? failure {
                     refuseAutocommitStatement(statement, failure, plan.id)
                 } else if let error = lease.cancellation(of: statement) {
@@ -78,12 +79,6 @@ struct TransactionIDRecorder {
         // A node's own ID is sent without waiting. If it alone were committed, the client would get an error instead of
         // a wrong result.
         if plan.id.isAutomatic { insert() }
-    }
-
-    /// A slave of release 0.3.0 repeats a write under the ID whose outcome it has asked for.
-    private func obeysFence(_ statement: LocalStatement, _ id: TransactionID) -> Bool {
-        guard id.isAutomatic, let slave = scope.forwardedIdentity else { return false }
-        return !statement.options.isRepetition || slave.level >= .fencedRecovery
     }
 
     /// Refuses the rest of the transaction if an earlier error has rolled it back, together with its ID.

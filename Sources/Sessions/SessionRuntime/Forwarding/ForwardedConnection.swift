@@ -81,7 +81,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     /// has only in part.
     func killAndClose() {
         owner = nil
-        if let level { send(level >= .fencedRecovery ? .kill : .interruption) }
+        if level != nil { send(.kill) }
         channel.flushNow()
         channel.close()
     }

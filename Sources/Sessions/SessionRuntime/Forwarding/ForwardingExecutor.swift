@@ -87,7 +87,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     func killBeforeClosing() { if onOutcome != nil { connection.take()?.killAndClose() } }
 
     func keepAlive() {
-        if onOutcome == nil, scope.state.forwarding.masterLevel >= .fencedRecovery { connection?.send(.keepAlive) }
+        if onOutcome == nil, scope.state.forwarding.masterLevel != nil { connection?.send(.keepAlive) }
     }
 
     func resumeReply() { connection?.resumeReading() }
@@ -173,7 +173,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         func run(_ sql: [UInt8]) { connection.send(.statement(sql, .text)) }
         switch step {
         case .statement(let statement):
-            if scope.replies.hasMoreStatements, scope.state.forwarding.masterLevel >= .splitRequests {
+            if scope.replies.hasMoreStatements, scope.state.forwarding.masterSplitsRequests {
                 connection.send(.moreStatements)
             }
             connection.send(.statement(statement.sql, statement.form))
@@ -193,9 +193,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             }
         case .options(let options, let isDriver): connection.send(.loginOptions(options, isDriver: isDriver))
         // The master would read the name in a USE in the session's character set.
-        case .database(let name)
-        where name.contains { $0 > 0x7F } && scope.state.forwarding.masterLevel >= .fencedRecovery:
-            connection.send(.database(name))
+        case .database(let name) where name.contains { $0 > 0x7F }: connection.send(.database(name))
         case .database(let name): run(SQLText.useStatement(name))
         case .identity:
             let identity = ForwardedIdentity(
@@ -234,8 +232,10 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     }
 
     private func sessionBegan(in term: MasterTerm?) {
-        let actions = scope.state.forwarding.greetingAccepted(level: connection?.level ?? .checkedReplay, term: term)
-        if let actions { perform(actions) } else { protocolViolated() }
+        guard let level = connection?.level,
+            let actions = scope.state.forwarding.greetingAccepted(level: level, term: term)
+        else { return protocolViolated() }
+        perform(actions)
     }
 
     func received(_ part: ForwardedReply) {

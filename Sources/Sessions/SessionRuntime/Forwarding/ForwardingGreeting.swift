@@ -52,9 +52,10 @@ enum ForwardingGreeting {
         ] + term
     }
 
-    /// Returns the level that both this node and the master understand.
-    static func level(_ line: [UInt8]) -> ForwardingLevel {
-        field("identity", in: line).flatMap { UInt8($0) }.flatMap(ForwardingLevel.init) ?? .current
+    /// Returns the level that both this node and the master understand, or nil if the master is too old.
+    static func level(_ line: [UInt8]) -> ForwardingLevel? {
+        guard let masterLevel = field("identity", in: line).flatMap({ UInt8($0) }) else { return .current }
+        return ForwardingLevel(peerLevel: masterLevel)
     }
 
     static func term(_ line: [UInt8]) -> MasterTerm? {
@@ -75,6 +76,7 @@ enum ForwardingGreeting {
             return "the master answered \(error.codeAndMessage)"
         }
         guard line.starts(with: "OK".utf8) else { return "the peer at \(address) is not a node" }
+        guard level(line) != nil else { return versionRefusal }
         guard memberSet.isKnown, let prefix = field("folder", in: line) else { return nil }
         return memberSet.members.contains { $0.uuid.prefix(8) == prefix }
             ? nil : "the node at \(address) is the master of another cluster"

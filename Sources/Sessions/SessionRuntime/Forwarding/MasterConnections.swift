@@ -62,7 +62,7 @@ final class MasterConnections {
 
     /// Ends the session of a connection that has no request in flight.
     func release(_ connection: ForwardedConnection) {
-        guard connection.level?.reusesConnections == true, isCurrent(connection), idle.count < Self.idleCountMax else {
+        guard connection.level != nil, isCurrent(connection), idle.count < Self.idleCountMax else {
             return connection.close()
         }
         connection.endSession()

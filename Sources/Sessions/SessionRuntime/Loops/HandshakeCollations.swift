@@ -18,7 +18,7 @@ package struct HandshakeCollations: Equatable, Sendable {
     private static let filenameID: UInt16 = 17
     private static let unparsableCharsets: Set<String> = ["filename", "ucs2", "utf16", "utf16le", "utf32"]
 
-    /// It is empty until a database has answered, and on a gateway whose master runs release 0.3.0.
+    /// It is empty until a database has answered.
     private var names: [UInt16: String] = [:]
     private var nameForUnknownID: String?
     /// The collations that `character_set_collations` puts in the place of a character set's built-in default.

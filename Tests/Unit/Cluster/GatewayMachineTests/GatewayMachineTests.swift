@@ -167,6 +167,7 @@ extension MasterLocator {
         _ standing: GatewayMessage.Standing? = nil,
         from address: NodeAddress
     ) {
-        received(heartbeat, standing, members: ["u0", "u1", "u2"], from: address)
+        let plain = GatewayMessage.Standing(uuid: ["db1": "u0", "db2": "u1"][address.host] ?? "u2")
+        received(heartbeat, standing ?? plain, members: ["u0", "u1", "u2"], from: address)
     }
 }

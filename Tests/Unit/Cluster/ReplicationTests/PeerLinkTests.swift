@@ -55,12 +55,12 @@ private struct Peers {
         var peers = try Peers()
         #expect(peers.meet() == [.ready])
         for number in 0..<2 {
-            #expect(peers.asker.sendRequest(.ask(["hold", nil])) == [.send(.ask(["hold", nil]))])
+            #expect(peers.asker.sendRequest([1]) == [.send(.message([1]))])
             #expect(
-                peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(.ask(["hold", nil]))]
+                peers.answerer.received(.message([1]), nowMs: number) == [.executeRequest([1])]
             )
-            #expect(peers.answerer.sendResponse(.response([["7"]]), nowMs: number) == [.send(.response([["7"]]))])
-            #expect(peers.asker.received(.response([["7"]])) == [.responseReceived(.response([["7"]]))])
+            #expect(peers.answerer.sendResponse([7], nowMs: number) == [.send(.message([7]))])
+            #expect(peers.asker.received(.message([7])) == [.responseReceived([7])])
         }
     }
 
@@ -68,8 +68,17 @@ private struct Peers {
     func `without the secret nothing is answered`(asker: UInt8?, answerer: UInt8?) throws {
         var peers = try Peers(asker: asker, answerer: answerer)
         #expect(peers.meet() != [.ready])
-        let ask = peers.answerer.received(.ask(["hold"]), nowMs: 0)
-        #expect(!ask.contains(.executeRequest(.ask(["hold"]))))
+        let ask = peers.answerer.received(.message([1]), nowMs: 0)
+        #expect(!ask.contains(.executeRequest([1])))
+    }
+
+    @Test func `a server that announces no features is refused with advice`() throws {
+        var peers = try Peers()
+        guard case .send(let welcome) = peers.greet().last else {
+            Issue.record("no welcome")
+            return
+        }
+        #expect(peers.asker.received(welcome) == [.send(.refused(.earlyRelease)), .close(.earlyRelease)])
     }
 
     @Test func `a proof for a slave's link opens no connection between peers`() throws {
@@ -90,7 +99,7 @@ private struct Peers {
             return
         }
         #expect(peers.answerer.received(proved, nowMs: 0).count == 2)
-        #expect(peers.answerer.received(.ask(["hold"]), nowMs: 0) == [])
+        #expect(peers.answerer.received(.message([1]), nowMs: 0) == [])
     }
 
     @Test func `a node that was not the wanted one reports that, and no protocol error`() throws {
@@ -101,7 +110,7 @@ private struct Peers {
     @Test func `another node than the wanted one is asked nothing`() throws {
         var peers = try Peers(wanted: 3)
         #expect(peers.meet() == [])
-        #expect(peers.asker.sendRequest(.ask(["hold"])) == [])
+        #expect(peers.asker.sendRequest([1]) == [])
     }
 
     @Test func `a node of another folder under the id that was asked for does not answer for it`() throws {
@@ -148,16 +157,14 @@ private struct Peers {
     @Test func `a peer that asks nothing is given up, not while its answer is made`() throws {
         var peers = try Peers()
         _ = peers.meet()
-        _ = peers.answerer.received(.ask(["sum"]), nowMs: 10)
+        _ = peers.answerer.received(.message([1]), nowMs: 10)
         #expect(peers.answerer.checkIdleTimeout(nowMs: 5000) == [])
-        _ = peers.answerer.sendResponse(.response([]), nowMs: 5000)
+        _ = peers.answerer.sendResponse([7], nowMs: 5000)
         #expect(peers.answerer.checkIdleTimeout(nowMs: 5900) == [])
         #expect(peers.answerer.checkIdleTimeout(nowMs: 6001).count == 2)
     }
 
-    @Test(arguments: [
-        Frame.ask([]), .ask(["a", nil, ""]), .response([]), .response([["a", nil], []]), .requestFailed(["busy", nil]),
-    ])
+    @Test(arguments: [Frame.message([]), .message([1, 2]), .features([]), .features(Feature.all)])
     func `requests and answers cross the wire`(frame: Frame) throws {
         var bytes: [UInt8] = []
         frame.encode(into: &bytes)

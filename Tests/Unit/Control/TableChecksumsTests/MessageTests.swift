@@ -2,7 +2,6 @@ import ClusterModel
 import JSONCoding
 import Testing
 
-@testable import Release030Peers
 @testable import TableChecksums
 
 @Suite struct MessageTests {
@@ -38,19 +37,20 @@ import Testing
         ),
     ])
     func `a request is read as it was written`(request: VerifyRequest) {
-        #expect(VerifyRequest(request.wireFields) == request && JSON.decode(JSON.encode(request)) == request)
+        #expect(JSON.decode(JSON.encode(request)) == request)
     }
 
     @Test(arguments: [
-        [], ["drop"], ["hold", "x"], ["snapshot", "-1"], ["cut", "d", "t", "0", "0", "0"], ["sum", "d", "t", "1"],
-        ["sum", "d", "t", "1", nil, "0"], ["list", "d", "t", "401", "0", "0"], ["keep"], ["keep", "2\0d"],
-        ["keep", "x\0d\0t\0"], ["keep", "2\0d\0t"],
+        VerifyRequest.findBoundary(table: name, range: .all, row: 0), .listRows(table: name, range: .all, rowsMax: 401),
     ])
-    func `what is no request is refused`(fields: [String?]) { #expect(VerifyRequest(fields)?.isWellFormed != true) }
+    func `a request beyond the limits is refused`(request: VerifyRequest) { #expect(!request.isWellFormed) }
+
+    @Test(arguments: ["2\0d", "x\0d\0t\0", "2\0d\0t"])
+    func `malformed differences are refused`(text: String) { #expect(KnownDifferences(text: text) == nil) }
 
     @Test func `a shape is read as it was written`() {
         let reply = VerifyReply(Self.shape, sequence: 12)
-        #expect(VerifyReply(schemaRows: reply.schemaRows) == reply && JSON.decode(JSON.encode(reply)) == reply)
+        #expect(JSON.decode(JSON.encode(reply)) == reply)
         #expect(reply.schema == Self.shape)
         #expect(reply.appliedSequence == 12)
         #expect(VerifyReply(nil, sequence: 3).schema == nil)
@@ -61,7 +61,7 @@ import Testing
         VerifyError.schemaChanged("1412"), .positionMissed, .catchUpTimedOut("x"), .busy, .failed("y"), .nodeLost("z"),
     ])
     func `a problem is read as it was written`(problem: VerifyError) {
-        #expect(VerifyError(problem.wireFields) == problem)
+        #expect(JSON.decode(JSON.encode(problem)) == problem)
     }
 
     @Test func `statements name a range by its key`() throws {

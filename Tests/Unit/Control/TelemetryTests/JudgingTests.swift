@@ -4,8 +4,6 @@ import JSONCoding
 import Telemetry
 import Testing
 
-@testable import Release030Peers
-
 @Suite struct JudgingTests {
     /// Of a master and these others; a `voting` one is the witness, and a `silent` one streamed a while ago.
     private func tolerated(_ states: String, copies: Int, inSync: [NodeID]? = nil) -> Int {
@@ -64,7 +62,7 @@ import Testing
                 .bytes(16384), .bytes(10), nil, nil, nil, nil,
             ]
         )
-        #expect(NodeReport(rows: node.wireRows) == node && JSON.decode(JSON.encode(node)) == node)
+        #expect(JSON.decode(JSON.encode(node)) == node)
     }
 
     @Test func `what was taken back is told with the change that cost it, however many came after`() {

@@ -1,5 +1,4 @@
 import ClusterModel
-import Release030Commands
 import SystemIO
 import Testing
 
@@ -7,7 +6,7 @@ import Testing
 @testable import NodeConfig
 
 private func change(_ changes: [String: String?], _ version: Int, by author: String = "a") -> ClusterConfiguration {
-    ClusterConfiguration(changes, revision: version, author: author)
+    ClusterConfiguration(entries: changes.mapValues { .init(value: $0, revision: version, author: author) })
 }
 
 private func inDirectory(_ body: (String) throws -> Void) throws {
@@ -37,14 +36,14 @@ struct ClusterConfigurationTests {
             for write in writes { expected[write.key] = write.value }
             #expect(
                 merged.values == expected
-                    && ClusterConfiguration(releasedText: merged.releasedText)?.entries == merged.entries
+                    && ClusterConfiguration(entriesText: merged.entriesText)?.entries == merged.entries
             )
         }
         let (a, b) = (change(["x": "1", "y": "9"], 1, by: "a"), change(["x": "2", "y": nil], 1, by: "b"))
         #expect(a.merging(b).entries == b.entries && b.merging(a) == b)
         #expect(
             ["k", "k 0 a", "k x a", "k 1 a \u{1B}", "k 9223372036854775807 a"].allSatisfy {
-                ClusterConfiguration(releasedText: $0) == nil
+                ClusterConfiguration(entriesText: $0) == nil
             }
         )
     }

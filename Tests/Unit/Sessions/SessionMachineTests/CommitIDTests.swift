@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test func `a transaction is lost if the master answers that its database is down, whatever state it reports`() {
-        for level in [ForwardingLevel.current, .checkedReplay] {
+        for level in [ForwardingLevel.current, .fencedRecovery] {
             var (machine, _) = committing(at: level)
             #expect(machine.replyPartReceived(.error(ReplyError(.databaseDown, "test"))) == .discard)
             let actions = machine.sessionStateReported(MasterSessionReport(pins: [], lexicalMode: .standard))

@@ -212,7 +212,7 @@ struct SimulatedSession {
             case .connect:
                 remote = Connection()
                 pending += machine.state.forwarding.connected()
-            case .send(.greeting): pending += machine.state.forwarding.greetingAccepted() ?? []
+            case .send(.greeting): pending += machine.state.forwarding.greetingAccepted(level: .current) ?? []
             case .send(let step): pending += answer(step)
             }
         }

@@ -1,11 +1,10 @@
-import AdminAPI
 import ClusterModel
 
 extension ImportRequest {
     /// Returns nil if the action needs a source or a table, and the message names none.
     init?(_ action: ImportAction, message: some StringProtocol) {
-        let fields: [String: String] = CommandMessage.fields(in: message)
-        let accepted: [String] = CommandMessage.decode(fields["accepted"] ?? "")?.first ?? []
+        let fields: [String: String] = HexRows.fields(in: message)
+        let accepted: [String] = HexRows.decode(fields["accepted"] ?? "")?.first ?? []
         switch action {
         case .check, .start:
             guard let address = NodeAddress(fields["address"] ?? fields["verified_address"] ?? ""),
@@ -31,28 +30,6 @@ extension ImportRequest {
         case .abort: self = .abort
         case .revert: self = .revert
         case .finish: self = .finish(force: fields["force"] == "true")
-        }
-    }
-
-    var message: String {
-        func encoded(_ names: [String]) -> String? { names.isEmpty ? nil : CommandMessage.encode([names]) }
-        switch self {
-        case .check(let source), .start(let source):
-            let trustedCAs: String? = source.trustedCAs.isEmpty ? nil : source.trustedCAs
-            return CommandMessage.encode(fields: [
-                trustedCAs == nil ? "address" : "verified_address": "\(source.address)", "user": source.user,
-                "password": source.password, "ca": trustedCAs,
-            ])
-        case .verify(let id, let accepted):
-            return CommandMessage.encode(fields: ["id": id, "accepted": encoded(accepted)])
-        case .recopy(let name): return CommandMessage.encode(fields: ["database": name.database, "table": name.table])
-        case .cutover(let options):
-            return CommandMessage.encode(fields: [
-                "reverse": "\(options.reverse)", "accepted": encoded(options.accepted),
-                "wait": options.waitsForReadOnly ? "true" : nil,
-            ])
-        case .finish(let force): return CommandMessage.encode(fields: ["force": "\(force)"])
-        case .status, .abort, .revert, .allow: return ""
         }
     }
 }

@@ -1,15 +1,16 @@
-package import ClusterModel
-
 extension ClusterConfiguration {
     /// Each line has a key, a revision, an author and, unless the key was removed, a value. One space separates them.
-    package var releasedText: String {
+    ///
+    /// This text must not change. Nodes of different releases compare its hash as the configuration's fingerprint, the
+    /// reply to `.join` and the message of `.config` carry it, and release 0.3.0 stored it in `cluster.config`.
+    package var entriesText: String {
         entries.sorted { $0.key < $1.key }.map {
             "\($0) \($1.revision) \($1.author)" + ($1.value.map { " " + $0 } ?? "") + "\n"
         }.joined()
     }
 
     /// Returns nil if the text is malformed or too long.
-    package init?(releasedText text: some StringProtocol) {
+    package init?(entriesText text: some StringProtocol) {
         var entries: [String: Entry] = [:]
         for line in text.utf8.split(separator: 0x0A) {
             let words: [String] = line.split(separator: 0x20, maxSplits: 3, omittingEmptySubsequences: false).map {
@@ -24,10 +25,5 @@ extension ClusterConfiguration {
         }
         self.init(entries: entries)
         if !isWithinLimits { return nil }
-    }
-
-    /// Returns the entries with which a writer of release 0.3.0 makes a change.
-    package init(_ changes: [String: String?], revision: Int, author: String) {
-        self.init(entries: changes.mapValues { Entry(value: $0, revision: revision, author: author) })
     }
 }

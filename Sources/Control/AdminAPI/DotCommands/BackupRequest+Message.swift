@@ -1,9 +1,8 @@
-import AdminAPI
 import ClusterModel
 
 extension BackupRequest {
     init(_ action: BackupAction, message: String) {
-        let fields: [String: String] = CommandMessage.fields(in: message)
+        let fields: [String: String] = HexRows.fields(in: message)
         switch action {
         case .status: self = .status(job: fields["job"] ?? "")
         case .archiveEnd: self = .archiveEnd
@@ -26,43 +25,9 @@ extension BackupRequest {
             )
         }
     }
-
-    var message: String {
-        switch self {
-        case .status(let job): return CommandMessage.encode(fields: ["job": job])
-        case .archiveEnd: return ""
-        case .prove: return ""
-        case .drill(let history): return CommandMessage.encode(fields: ["history": history])
-        case .create(let isNew): return CommandMessage.encode(fields: ["new_repository": isNew ? "yes" : nil])
-        case .search(let query):
-            let fields: KeyValuePairs<String, String?> = [
-                "table": query.table, "kind": query.kind, "since": query.since?.text, "limit": "\(query.limit)",
-            ]
-            return CommandMessage.encode(fields: fields)
-        case .restoreTable(let request):
-            let fields: KeyValuePairs<String, String?> = [
-                "database": request.table.database, "table": request.table.table,
-                "new_database": request.copy.database, "new_table": request.copy.table,
-                // Release 0.3.0 would ignore `skipped`, but refuses a request without `target`.
-                request.skipped.isEmpty ? "target" : "target_with_skips": request.target?.message,
-                "history": request.history,
-                "skipped": request.skipped.isEmpty ? nil : request.skipped.map(\.description).joined(separator: ","),
-            ]
-            return CommandMessage.encode(fields: fields)
-        }
-    }
 }
 
 extension RestoreTarget {
-    fileprivate var message: String {
-        switch self {
-        case .latest: "latest"
-        case .time(let moment): moment.text
-        case .through(let gtid): "through \(gtid)"
-        case .before(let gtid): "before \(gtid)"
-        }
-    }
-
     fileprivate init?(message: String) {
         if message == "latest" {
             self = .latest

@@ -1,6 +1,8 @@
-/// Rows of text as one hexadecimal word. Release 0.3.0 sends it in dot commands, and `ddbnode.import` and the record of
-/// a restore store it.
-package enum CommandMessage {
+/// Rows of text as one hexadecimal word.
+///
+/// This format must not change. The table `ddbnode.import` and the record of a restore store it, and it is the message
+/// of `.config`, `.backup`, `.import` and `.rotate`.
+package enum HexRows {
     package static func encode(_ rows: [[String]]) -> String {
         let digits = Array("0123456789abcdef".utf8)
         let hexadecimal = { (field: String) in
@@ -31,15 +33,10 @@ package enum CommandMessage {
         return rows
     }
 
-    /// Encodes a row of name and value for each value that is not nil.
-    static func encode(fields: KeyValuePairs<String, String?>) -> String {
-        encode(fields.compactMap { name, value in value.map { [name, $0] } })
-    }
-
     /// Decodes rows of name and value. A malformed text has none.
-    static func fields(in text: some StringProtocol) -> [String: String] { fields(in: decode(text) ?? []) }
+    package static func fields(in text: some StringProtocol) -> [String: String] { fields(in: decode(text) ?? []) }
 
-    static func fields(in rows: [[String]]) -> [String: String] {
+    package static func fields(in rows: [[String]]) -> [String: String] {
         Dictionary(rows.filter { $0.count == 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
     }
 }
