@@ -137,22 +137,22 @@ let product: [Target] = [
     module(
         "Sources/Node/NodeRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "CSystem", "ClusterConfig",
-            "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "GatewayMachine",
-            "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer",
-            "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SessionMachine", "SessionRuntime",
-            "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO", "TLS", "TableChecksums", "Telemetry",
-            "TextFrontEnd", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "ByteCoding", "CSystem",
+            "ClusterConfig", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop",
+            "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging",
+            "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog",
+            "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO",
+            "TLS", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
         ],
         plugins: ["BuildCommit"]
     ),
     module(
         "Sources/Node/NodeCore",
         [
-            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding",
-            "LocalDatabase", "MariaDBConnector", "NodeConfig", "NodeLogging", "Replication", "ReplicationLog",
-            "StatementGate", "SystemIO", "TLS", "Telemetry",
+            "AdminAPI", "ByteCoding", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
+            "JSONCoding", "LocalDatabase", "MariaDBConnector", "NodeConfig", "NodeLogging", "Replication",
+            "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
@@ -165,24 +165,24 @@ let product: [Target] = [
     module(
         "Sources/Control/AdminClient",
         [
-            "AdminAPI", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig", "NodeLogging",
-            "SystemIO", "Telemetry",
+            "AdminAPI", "ByteCoding", "ClusterModel", "Console", "Digests", "JSONCoding", "Maintenance", "NodeConfig",
+            "NodeLogging", "SystemIO", "Telemetry",
         ]
     ),
     pure("Sources/Control/Maintenance", ["AdminAPI", "ClusterModel", "JSONCoding", "Telemetry"]),
-    module("Sources/Control/JoinTokens", ["AdminAPI", "ClusterModel", "DataDirectory", "Digests"]),
+    module("Sources/Control/JoinTokens", ["AdminAPI", "ByteCoding", "ClusterModel", "DataDirectory", "Digests"]),
     module(
         "Sources/Control/Provisioning",
         [
-            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ClusterConfig", "ClusterModel",
-            "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "JoinTokens",
+            "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ByteCoding", "ClusterConfig",
+            "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "JoinTokens",
             "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
             "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     module(
         "Sources/Control/Console",
-        ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]
+        ["ByteCoding", "CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]
     ),
     module(
         "Sources/Control/HTTPFrontEnd",
@@ -206,8 +206,8 @@ let product: [Target] = [
     module(
         "Sources/Control/ConsistencyCheck",
         [
-            "AdminAPI", "BlockingClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
-            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "AdminAPI", "BlockingClient", "ByteCoding", "ClusterModel", "Consensus", "DataDirectory", "Digests",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
             "PeerProtocol", "PeerTransport", "Replication", "SchemaCatalog", "SystemIO", "TableChecksums", "Telemetry",
         ]
     ),
@@ -233,21 +233,21 @@ let product: [Target] = [
     module(
         "Sources/Sessions/SessionRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus",
-            "DequeModule", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "ReplicationLog", "SchemaCatalog", "SessionMachine",
-            "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "ByteCoding", "CSystem", "ClusterModel",
+            "Consensus", "DequeModule", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol",
+            "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "ReplicationLog", "SchemaCatalog",
+            "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
         ]
     ),
     pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
     module(
         "Sources/Sessions/Authentication",
         [
-            "CSystem", "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig",
-            "NodeCore", "NodeLogging", "SystemIO",
+            "ByteCoding", "CSystem", "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol",
+            "NodeConfig", "NodeCore", "NodeLogging", "SystemIO",
         ]
     ),
-    pure("Sources/Sessions/StatementGate", ["ClusterModel"]),
+    pure("Sources/Sessions/StatementGate", ["ByteCoding", "ClusterModel"]),
 
     module(
         "Sources/Cluster/Master",
@@ -298,7 +298,7 @@ let product: [Target] = [
     ),
     module(
         "Sources/Storage/ClusterConfig",
-        ["ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "SystemIO"]
+        ["ByteCoding", "ClusterModel", "DataDirectory", "Digests", "JSONCoding", "NodeConfig", "SystemIO"]
     ),
     module(
         "Sources/Storage/DataDirectory",
@@ -308,15 +308,15 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/LocalDatabase",
         [
-            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
-            "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging", "SchemaCatalog", "StatementGate",
-            "SystemIO", "TLS",
+            "BinlogFormat", "ByteCoding", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests",
+            "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging", "SchemaCatalog",
+            "StatementGate", "SystemIO", "TLS",
         ]
     ),
     module(
         "Sources/MariaDB/Import",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Console", "Digests",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CSystem", "ClusterModel", "Console", "Digests",
             "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
         ]
     ),
@@ -325,7 +325,7 @@ let product: [Target] = [
     module(
         "Sources/MariaDB/BlockingClient",
         [
-            "AdminAPI", "BinlogFormat", "CMariaDB", "ClusterModel", "Digests", "LocalDatabase", "SchemaCatalog",
+            "AdminAPI", "BinlogFormat", "ByteCoding", "CMariaDB", "ClusterModel", "LocalDatabase", "SchemaCatalog",
             "StatementGate", "TableChecksums",
         ]
     ),
@@ -339,8 +339,8 @@ let product: [Target] = [
     module(
         "Sources/Storage/BackupRepository",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "JSONCoding",
-            "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CCurl", "CZstd", "ClusterModel", "Digests",
+            "JSONCoding", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
         ]
     ),
     module(
@@ -354,14 +354,18 @@ let product: [Target] = [
     ),
     module(
         "Sources/MariaDB/MariaDBConnector",
-        ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]
+        [
+            "ByteCoding", "CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol",
+            "SystemIO",
+        ]
     ),
     module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "SystemIO"]),
 
-    pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
-    pure("Sources/Protocols/HTTPProtocol", []),
-    pure("Sources/Protocols/JSONCoding", []),
-    pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
+    pure("Sources/Protocols/BinlogFormat", ["ByteCoding", "ClusterModel"]),
+    pure("Sources/Protocols/ByteCoding", []),
+    pure("Sources/Protocols/HTTPProtocol", ["ByteCoding"]),
+    pure("Sources/Protocols/JSONCoding", ["ByteCoding"]),
+    pure("Sources/Protocols/MySQLProtocol", ["ByteCoding", "ClusterModel"]),
     pure(
         "Sources/Protocols/PeerProtocol",
         [
@@ -369,19 +373,19 @@ let product: [Target] = [
             "TableChecksums", "Telemetry",
         ]
     ),
-    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel", "JSONCoding"]),
+    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ByteCoding", "ClusterModel", "JSONCoding"]),
 
-    pure("Sources/Model/ClusterModel", [], settings: simulated),
+    pure("Sources/Model/ClusterModel", ["ByteCoding"], settings: simulated),
 
-    module("Sources/Platform/Digests", ["COpenSSL", "CXXHash", "CZlib"]),
-    module("Sources/Platform/EventLoop", ["CSystem", "HeapModule", "SystemIO"]),
-    module("Sources/Platform/NodeConfig", ["ClusterModel", "JSONCoding", "SystemIO"]),
+    module("Sources/Platform/Digests", ["ByteCoding", "COpenSSL", "CXXHash", "CZlib"]),
+    module("Sources/Platform/EventLoop", ["ByteCoding", "CSystem", "HeapModule", "SystemIO"]),
+    module("Sources/Platform/NodeConfig", ["ByteCoding", "ClusterModel", "JSONCoding", "SystemIO"]),
     module(
         "Sources/Platform/NodeLogging",
         ["CSystem", "ClusterModel", "EventLoop", "JSONCoding", "Logging", "SystemIO", "TextProtocol"]
     ),
     module("Sources/Platform/SystemIO", ["CSystem"]),
-    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
+    module("Sources/Platform/TLS", ["ByteCoding", "COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
     library("Sources/Platform/C/CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
     // pkg-config would link the library, which is loaded on first use.
@@ -441,8 +445,8 @@ let testTargets: [Target] = [
     tests(
         "Tests/Cluster",
         [
-            "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol", "Replication",
-            "TextProtocol",
+            "ByteCoding", "CMariaDB", "ClusterHarness", "ClusterModel", "Consensus", "Digests", "MySQLProtocol",
+            "Replication", "TextProtocol",
         ],
         runs: ["ddbnode"],
         named: "ClusterTests",
@@ -496,7 +500,7 @@ let testTargets: [Target] = [
         "Tests/Component/MariaDB/RestoreTests",
         ["AdminAPI", "BlockingClient", "ClusterModel", "ComponentHarness", "MariaDBConnector", "Restore"]
     ),
-    tests("Tests/Component/Platform/DigestsTests", ["Digests"]),
+    tests("Tests/Component/Platform/DigestsTests", ["ByteCoding", "Digests"]),
     tests("Tests/Component/Platform/EventLoopTests", ["EventLoop", "SystemIO", "ComponentHarness"]),
     tests("Tests/Component/Platform/NodeLoggingTests", ["EventLoop", "NodeLogging", "ComponentHarness"]),
     tests("Tests/Component/Platform/SystemIOTests", ["SystemIO"]),
@@ -551,6 +555,7 @@ let testTargets: [Target] = [
     ),
     tests("Tests/Unit/Platform/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/Unit/Protocols/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
+    tests("Tests/Unit/Protocols/ByteCodingTests", ["ByteCoding"]),
     tests("Tests/Unit/Protocols/HTTPProtocolTests", ["HTTPProtocol"]),
     tests("Tests/Unit/Protocols/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
     tests(
@@ -579,7 +584,7 @@ let testTargets: [Target] = [
     tests(
         "Tests/Unit/Storage/BackupRepositoryTests",
         [
-            "BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig",
+            "BackupRepository", "BinlogFormat", "BlockingClient", "ByteCoding", "ClusterModel", "Digests", "NodeConfig",
             "NodeLogging", "StatementGate",
         ],
         exclude: ["Golden"]

@@ -1,4 +1,5 @@
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 import EventLoop
@@ -125,7 +126,7 @@ import TableChecksums
                 text = try await showCreate("SEQUENCE", table)
             }
             let digest: [UInt8] = Digests.sha1(Array((DefinitionQueries.comparablePart(of: text) + exactValues).utf8))
-            return Entry(name, digest: Digests.hex(digest), trait: isDependent ? .dependent : nil)
+            return Entry(name, digest: Hex.encode(digest), trait: isDependent ? .dependent : nil)
         } catch {
             guard !error.lostConnection else { throw error }
             return Self.missingErrors.contains(error.number)

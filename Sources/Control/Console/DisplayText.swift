@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// A value rendered for one line of a terminal, with its display width.
 struct DisplayText: Equatable {
     private(set) var bytes: [UInt8] = []
@@ -53,7 +55,7 @@ struct DisplayText: Equatable {
         case 0x09: "\\t"
         case 0x0A: "\\n"
         case 0x0D: "\\r"
-        case 0x01..<0x20, 0x7F..<0xA0: "\\x" + (scalar.value < 0x10 ? "0" : "") + String(scalar.value, radix: 16)
+        case 0x01..<0x20, 0x7F..<0xA0: "\\x" + Hex.encode([UInt8(scalar.value)])
         case 0x2028...0x202E, 0x2066...0x2069: "\\u" + String(scalar.value, radix: 16)
         default: nil
         }

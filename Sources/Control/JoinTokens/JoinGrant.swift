@@ -1,6 +1,6 @@
 package import AdminAPI
+import ByteCoding
 package import ClusterModel
-import Digests
 
 /// The reply to a valid join token: everything that a new node needs in order to write its configuration.
 package struct JoinGrant: Equatable, Sendable {
@@ -60,7 +60,7 @@ package struct JoinGrant: Equatable, Sendable {
 
     package var table: AdminTable {
         let fixed: [[String?]] = [
-            ["proof", issuerProof], ["secret", Digests.hex(secret)], ["master", "\(master)"],
+            ["proof", issuerProof], ["secret", Hex.encode(secret)], ["master", "\(master)"],
             ["members", memberAddresses.joined(separator: " ")], ["time_ms", "\(unixTimeMs)"], ["version", version],
             ["protocol.oldest", "\(protocols.lowerBound)"],
             ["protocol.newest", "\(protocols.upperBound)"], ["database.version", databaseVersion],
@@ -74,7 +74,7 @@ package struct JoinGrant: Equatable, Sendable {
         return AdminTable(
             ["name", "value"],
             fixed + layered + settings.map { ["setting." + $0, $1] } + databaseOptions.map { ["option." + $0, $1] }
-                + files.map { ["file." + $0, Digests.base64($1)] }
+                + files.map { ["file." + $0, Base64.encode($1)] }
         )
     }
 
@@ -105,6 +105,6 @@ package struct JoinGrant: Equatable, Sendable {
         layers = values["configuration"].map {
             Layers(cluster: $0, settings: group("own.setting."), options: group("own.option."))
         }
-        files = group("file.").compactMapValues { Digests.decodedBase64($0) }
+        files = group("file.").compactMapValues { Base64.decode($0) }
     }
 }

@@ -1,4 +1,5 @@
 package import AdminAPI
+import ByteCoding
 package import ClusterModel
 package import Digests
 
@@ -36,13 +37,13 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
 
     /// The name by which the token is listed and revoked. It is not secret.
     package var id: String { Self.id(ofKey: key) }
-    static func id(ofKey key: String) -> String { Digests.hex(Array(Digests.sha256(Array(key.utf8)).prefix(6))) }
+    static func id(ofKey key: String) -> String { Hex.encode(Array(Digests.sha256(Array(key.utf8)).prefix(6))) }
 
     /// The text has the form `ddb1:<cluster>:<host>:<port>:<key><checksum>`, and needs no quotes in a shell.
     package var description: String {
         let text = [isForGateways ? Self.gatewayFormat : Self.format, clusterName, issuer.host, "\(issuer.port)", key]
             .joined(separator: ":")
-        return text + Digests.hex(Array(Digests.sha256(Array(text.utf8)).prefix(2)))
+        return text + Hex.encode(Array(Digests.sha256(Array(text.utf8)).prefix(2)))
     }
 
     package init(_ text: String) throws(ParseError) {
@@ -75,7 +76,7 @@ package struct JoinToken: Equatable, Sendable, CustomStringConvertible {
     }
 
     static func proof(of side: String, key: String, nonce: String, certificateHash: [UInt8]) -> String {
-        Digests.hex(
+        Hex.encode(
             Digests.hmacSHA256(key: Array(key.utf8), Array("ddbnode join \(side) \(nonce) ".utf8) + certificateHash)
         )
     }

@@ -1,3 +1,4 @@
+import ByteCoding
 import ClusterModel
 import Digests
 import MariaDBConnector
@@ -27,7 +28,7 @@ struct InitialAccounts {
     ]
 
     static func passwordHash(_ password: String) -> String {
-        "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
+        "*" + Hex.encode(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
     }
 
     init(administrator user: String, password: String) {

@@ -1,3 +1,4 @@
+import ByteCoding
 import ClusterModel
 import Consensus
 import Console
@@ -25,7 +26,7 @@ struct PeerDiscovery {
     private var sortedPeers: [String] { settings.peers.map(\.description).sorted() }
     /// Peers that disagree about the list could each find a founder, so they do not count each other's answers.
     private var listDigest: String {
-        Digests.hex(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8)))
+        Hex.encode(Array(Digests.sha256(Array(sortedPeers.joined(separator: " ").utf8)).prefix(8)))
     }
 
     /// Blocks until a cluster exists or this node must found it. Returns the peer to join through, or nil for the

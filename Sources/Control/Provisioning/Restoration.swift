@@ -1,8 +1,8 @@
 package import AdminClient
 package import BackupRepository
 import BlockingClient
+import ByteCoding
 import ClusterModel
-import Digests
 import Glibc
 package import JSONCoding
 package import NodeConfig
@@ -25,7 +25,7 @@ package struct Restoration {
             var values: [String: String?] = [:]
             for key in ClusterKeys.backupAccess where files[key]?.count ?? 0 <= ClusterKeys.fileBytesMax {
                 let text: String? = settings.removeValue(forKey: key).flatMap(Restoration.text(inJSON:))
-                if let value = files.removeValue(forKey: key).map(Digests.base64) ?? text { values[key] = value }
+                if let value = files.removeValue(forKey: key).map(Base64.encode) ?? text { values[key] = value }
             }
             return ClusterConfiguration(entries: cluster.setting(values, author: "init").entries)
         }

@@ -1,6 +1,6 @@
+import ByteCoding
 import CMariaDB
 import ClusterModel
-import Digests
 import LocalDatabase
 
 /// A blocking connection to a database server. One thread uses it at a time.
@@ -210,7 +210,7 @@ package final class BlockingConnection: @unchecked Sendable {
             """
         )
         guard !charset.isEmpty, !charset.hasPrefix("utf8"), charset != "binary" else { return text }
-        let source: String = "CONVERT(x'\(Digests.hex(text))' USING \(Quoting.identifier(charset)))"
+        let source: String = "CONVERT(x'\(Hex.encode(text))' USING \(Quoting.identifier(charset)))"
         return try rows("SELECT CAST(CONVERT(\(source) USING utf8mb4) AS BINARY)").first?.first.flatMap(\.self) ?? text
     }
 

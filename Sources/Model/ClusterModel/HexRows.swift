@@ -1,14 +1,12 @@
+import ByteCoding
+
 /// Rows of text as one hexadecimal word.
 ///
 /// This format must not change. The table `ddbnode.import` and the record of a restore store it, and it is the message
 /// of `.config`, `.backup`, `.import` and `.rotate`.
 package enum HexRows {
     package static func encode(_ rows: [[String]]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        let hexadecimal = { (field: String) in
-            String(decoding: field.utf8.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
-        }
-        return rows.map { $0.map(hexadecimal).joined(separator: ",") }.joined(separator: "/")
+        rows.map { $0.map(Hex.encode).joined(separator: ",") }.joined(separator: "/")
     }
 
     /// Returns nil if the text is malformed.

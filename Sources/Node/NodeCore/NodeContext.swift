@@ -1,3 +1,4 @@
+import ByteCoding
 package import ClusterModel
 package import Consensus
 package import DataDirectory
@@ -74,7 +75,7 @@ package import Telemetry
 
     private func summarizeConfiguration() {
         let values: [String: String] = clusterConfiguration.values
-        configurationFingerprint = Digests.hex(
+        configurationFingerprint = Hex.encode(
             Array(Digests.sha256(Array(clusterConfiguration.entriesText.utf8)).prefix(12))
         )
         sites = SiteMap(

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// A small text file with a header line that holds the text's length and CRC-32, so that corruption is detected.
 ///
 ///     checked 57 1a2b3c4d
@@ -31,7 +33,7 @@ package enum ChecksummedText {
     package static func checksum(_ text: String) -> String {
         let bytes = Array(text.utf8)
         let sum = bytes.withUnsafeBytes { Digests.crc32(0, $0) }
-        return Digests.hex((0..<4).reversed().map { UInt8(truncatingIfNeeded: sum >> ($0 * 8)) })
+        return Hex.encode((0..<4).reversed().map { UInt8(truncatingIfNeeded: sum >> ($0 * 8)) })
     }
 
     /// Verifies the length and checksum, and returns the text without the header. Returns nil if there is no header.

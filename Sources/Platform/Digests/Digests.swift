@@ -1,3 +1,4 @@
+import ByteCoding
 import COpenSSL
 import CZlib
 
@@ -16,11 +17,8 @@ package enum Digests {
     }
 
     /// Returns `count` random bytes in hexadecimal, two digits each.
-    package static func randomHex(_ count: Int) throws(RandomSourceError) -> String { hex(try randomBytes(count)) }
-
-    package static func hex(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+    package static func randomHex(_ count: Int) throws(RandomSourceError) -> String {
+        Hex.encode(try randomBytes(count))
     }
 
     /// HMAC-SHA256 (RFC 2104), 32 bytes.
@@ -40,25 +38,6 @@ package enum Digests {
         var digest = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
         EVP_Digest(message, message.count, &digest, nil, sha256Algorithm ?? EVP_sha256(), nil)
         return digest
-    }
-
-    /// Decodes Base64, with or without padding. Returns nil for invalid input.
-    package static func decodedBase64(_ text: some StringProtocol) -> [UInt8]? {
-        let digits = String(text).utf8.filter { $0 != UInt8(ascii: "=") }
-        let filling = (4 - digits.count % 4) % 4
-        var bytes = [UInt8](repeating: 0, count: digits.count / 4 * 3 + 3)
-        let count = EVP_DecodeBlock(
-            &bytes,
-            digits + [UInt8](repeating: UInt8(ascii: "="), count: filling),
-            Int32(digits.count + filling)
-        )
-        return count >= 0 ? Array(bytes.prefix(Int(count) - filling)) : nil
-    }
-
-    package static func base64(_ bytes: [UInt8]) -> String {
-        var digits: [UInt8] = [UInt8](repeating: 0, count: (bytes.count + 2) / 3 * 4 + 1)
-        let count: Int32 = EVP_EncodeBlock(&digits, bytes, Int32(bytes.count))
-        return String(decoding: digits.prefix(Int(count)), as: UTF8.self)
     }
 
     /// MD5, 16 bytes, for S3's `Content-MD5`. Returns nil if OpenSSL is configured without it.

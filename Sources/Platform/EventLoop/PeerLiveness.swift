@@ -1,3 +1,4 @@
+import ByteCoding
 import Dispatch
 import Glibc
 
@@ -49,10 +50,10 @@ enum PeerLiveness {
         }
         guard result == 0 else { return nil }
         let family = Int32(bytes[0]) | Int32(bytes[1]) << 8
-        let port = hex(bytes[2]) + hex(bytes[3])
+        let port = hex(bytes[2..<4])
         if family == AF_INET {
             return Endpoint(
-                procNetAddress: bytes[4..<8].reversed().map(hex).joined() + ":" + port,
+                procNetAddress: hex(bytes[4..<8].reversed()) + ":" + port,
                 isLoopback: bytes[4] == 127,
                 isIPv6: false
             )
@@ -60,15 +61,12 @@ enum PeerLiveness {
         guard family == AF_INET6 else { return nil }
         let address = bytes[8..<24]
         // The kernel prints 32-bit words in host byte order.
-        let text = stride(from: 8, to: 24, by: 4).map { bytes[$0..<($0 + 4)].reversed().map(hex).joined() }.joined()
+        let text = stride(from: 8, to: 24, by: 4).map { hex(bytes[$0..<($0 + 4)].reversed()) }.joined()
         let isLoopback = address.dropLast().allSatisfy { $0 == 0 } && address.last == 1
         return Endpoint(procNetAddress: text + ":" + port, isLoopback: isLoopback, isIPv6: true)
     }
 
-    private static func hex(_ byte: UInt8) -> String {
-        let digits = String(byte, radix: 16, uppercase: true)
-        return byte < 16 ? "0" + digits : digits
-    }
+    private static func hex(_ bytes: some Sequence<UInt8>) -> String { Hex.encode(Array(bytes)).uppercased() }
 
     /// Returns true if the socket table cannot be read.
     private static func isSocketOpenInAnyProcess(local: String, remote: String, table: String) -> Bool {

@@ -1,3 +1,4 @@
+import ByteCoding
 import JSONCoding
 
 /// One key of `node.json`: the property that it sets, its valid values and its meaning.
@@ -136,7 +137,7 @@ extension NodeSettings {
     private static func jsonString(_ text: String) -> String {
         let escaped: [String] = text.unicodeScalars.map { scalar in
             guard scalar.value < 0x20 || scalar == "\"" || scalar == "\\" else { return String(scalar) }
-            return "\\u00" + (scalar.value < 0x10 ? "0" : "") + String(scalar.value, radix: 16)
+            return "\\u00" + Hex.encode([UInt8(scalar.value)])
         }
         return "\"" + escaped.joined() + "\""
     }

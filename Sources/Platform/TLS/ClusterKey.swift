@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 
 /// The TLS 1.3 pre-shared key (RFC 8446, 4.2.11) with which nodes prove that they know the cluster secret, without
@@ -20,7 +21,7 @@ package struct ClusterKey: Sendable, Equatable {
     init(key: [UInt8], identityPrefix: String) {
         self.key = key
         pskIdentity = Array(
-            (identityPrefix + Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8)))).utf8
+            (identityPrefix + Hex.encode(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8)))).utf8
         )
     }
 }

@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 
 /// The TLS pre-shared key of a gateway. Nodes derive it from the cluster's secret and the key's ID, so they store
@@ -15,7 +16,7 @@ package struct GatewayKey: Sendable, Equatable {
 
     private init(id: String, _ clusterKey: ClusterKey) {
         self.id = id
-        digits = Digests.hex(Digests.hmacSHA256(key: clusterKey.key, Array((Self.identityPrefix + id).utf8)))
+        digits = Hex.encode(Digests.hmacSHA256(key: clusterKey.key, Array((Self.identityPrefix + id).utf8)))
     }
 
     /// Returns nil if the text is not that of a key.

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// The identifier of an XA transaction. MariaDB compares only these two parts, and not the format ID.
 package struct XID: Hashable, Sendable, CustomStringConvertible {
     private let global: String
@@ -9,7 +11,7 @@ package struct XID: Hashable, Sendable, CustomStringConvertible {
         let pieces: [Substring] = sql.split(separator: "'", omittingEmptySubsequences: false)
         let parts: [String] = [1, 3].map { index in
             guard index < pieces.count else { return "" }
-            return sql.hasPrefix("X") ? pieces[index].lowercased() : Self.hexadecimal(pieces[index].utf8)
+            return sql.hasPrefix("X") ? pieces[index].lowercased() : Hex.encode(pieces[index])
         }
         global = parts[0]
         branch = parts[1]
@@ -24,14 +26,10 @@ package struct XID: Hashable, Sendable, CustomStringConvertible {
         let globalEnd: Int = lengths + 2 + Int(bytes[lengths])
         let branchEnd: Int = globalEnd + Int(bytes[lengths + 1])
         guard branchEnd <= bytes.count else { return nil }
-        global = Self.hexadecimal(bytes[(lengths + 2)..<globalEnd])
-        branch = Self.hexadecimal(bytes[globalEnd..<branchEnd])
+        global = Hex.encode(Array(bytes[(lengths + 2)..<globalEnd]))
+        branch = Hex.encode(Array(bytes[globalEnd..<branchEnd]))
     }
 
     /// The identifier as SQL.
     package var description: String { "X'\(global)',X'\(branch)'" }
-
-    private static func hexadecimal(_ bytes: some Sequence<UInt8>) -> String {
-        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-    }
 }

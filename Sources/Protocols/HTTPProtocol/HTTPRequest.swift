@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// One request of HTTP/1.0 or 1.1. Source: RFC 9110, RFC 9112.
 package struct HTTPRequest: Equatable, Sendable {
     package let method: String
@@ -13,9 +15,10 @@ package struct HTTPRequest: Equatable, Sendable {
     /// The Basic authentication credentials, or nil if they are missing or malformed. Source: RFC 7617.
     package var credentials: (user: [UInt8], password: [UInt8])? {
         guard let words = headers["authorization"]?.split(separator: " "), words.count == 2,
-            words[0].lowercased() == "basic", let bytes = Self.decoded(base64: words[1].utf8),
-            let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
+            words[0].lowercased() == "basic"
         else { return nil }
+        let digits: Substring = Substring(words[1].utf8.prefix { $0 != UInt8(ascii: "=") })
+        guard let bytes = Base64.decode(digits), let colon = bytes.firstIndex(of: UInt8(ascii: ":")) else { return nil }
         return (Array(bytes[..<colon]), Array(bytes[(colon + 1)...]))
     }
 
@@ -30,22 +33,5 @@ package struct HTTPRequest: Equatable, Sendable {
     package var isSafeFromDNSRebinding: Bool {
         guard let host = headers["host"]?.prefix(while: { $0 != ":" }) else { return true }
         return host == "localhost" || host.hasPrefix("[") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
-    }
-
-    private static let base64Digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-
-    private static func decoded(base64 text: Substring.UTF8View) -> [UInt8]? {
-        var bytes = [UInt8]()
-        var held = 0
-        var bits = 0
-        for digit in text.prefix(while: { $0 != UInt8(ascii: "=") }) {
-            guard let value = base64Digits.firstIndex(of: digit) else { return nil }
-            held = (held << 6 | value) & 0xffff
-            bits = bits + 6
-            guard bits >= 8 else { continue }
-            bits -= 8
-            bytes.append(UInt8(truncatingIfNeeded: held >> bits))
-        }
-        return bytes
     }
 }

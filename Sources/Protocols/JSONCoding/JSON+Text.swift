@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// Encodes arbitrary bytes as valid JSON strings and numbers. Source: RFC 8259.
 extension JSON {
     /// Appends a quoted string. Invalid UTF-8 is replaced by U+FFFD.
@@ -56,9 +58,8 @@ extension JSON {
         case UInt8(ascii: "\r"): out += #"\r"#.utf8
         case UInt8(ascii: "\t"): out += #"\t"#.utf8
         case 0..<0x20:
-            out += (byte < 0x10 ? #"\u000"# : #"\u001"#).utf8
-            let digit = byte & 0x0F
-            out.append(digit < 10 ? 0x30 + digit : 0x57 + digit)
+            out += #"\u00"#.utf8
+            Hex.append(byte, to: &out)
         default: out.append(byte)
         }
     }

@@ -1,3 +1,4 @@
+import ByteCoding
 package import ClusterModel
 
 /// The user variables that a replica sets and reads, like any other client, before it requests the binlog.
@@ -62,7 +63,7 @@ package struct ReplicaVariables: Sendable {
     /// The SET statements that replay these variables on a database connection.
     package var replayStatements: [String] {
         values.filter { $0.key != Self.semiSyncVariableName }.sorted { $0.key < $1.key }.map { name, value in
-            let digits = value.map { $0.utf8.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }
+            let digits = value.map { Hex.encode($0) }
             return "SET @\(name)=" + (digits.map { "CONVERT(x'\($0)' USING utf8mb4)" } ?? "NULL")
         }
     }

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// Builds fragments of the node's own SQL.
 package enum SQLText {
     /// Returns a `USE` statement for an arbitrary database name.
@@ -6,13 +8,7 @@ package enum SQLText {
     /// Returns a hexadecimal string literal, which can hold any bytes and means the same in every `sql_mode`.
     /// - Parameter charset: the character set of `text`.
     package static func hexLiteral(_ text: [UInt8], in charset: String = "utf8mb4") -> String {
-        let digits = Array("0123456789abcdef".unicodeScalars)
-        var hexadecimal = "_\(charset) x'"
-        for byte in text {
-            hexadecimal.unicodeScalars.append(digits[Int(byte >> 4)])
-            hexadecimal.unicodeScalars.append(digits[Int(byte & 15)])
-        }
-        return hexadecimal + "'"
+        "_\(charset) x'\(Hex.encode(text))'"
     }
 
     /// Returns the first words in upper case, separated by single spaces. Leading SQL comments are not skipped.

@@ -1,3 +1,4 @@
+import ByteCoding
 import ClusterModel
 import JSONCoding
 
@@ -72,7 +73,7 @@ enum JSONReplies {
         case .string: JSON.append(string: bytes, to: &out)
         case .base64:
             out.append(.quote)
-            out.append(base64: bytes)
+            Base64.append(bytes, to: &out)
             out.append(.quote)
         }
     }
@@ -88,7 +89,7 @@ enum JSONReplies {
 
     /// Appends a chunk of a quoted value. The caller writes the quotes.
     static func append(part bytes: UnsafeRawBufferPointer, as form: ColumnType.JSONForm, to out: inout [UInt8]) {
-        if form == .base64 { out.append(base64: bytes) } else { JSON.append(within: bytes, to: &out) }
+        if form == .base64 { Base64.append(bytes, to: &out) } else { JSON.append(within: bytes, to: &out) }
     }
 
     /// A BIT value has at most 64 bits, so it fits in a `UInt64`.

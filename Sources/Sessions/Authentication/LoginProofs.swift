@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 import MySQLProtocol
 
@@ -12,6 +13,6 @@ package enum LoginProofs {
     ///
     /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
     package static func certificateProof(credential: [UInt8], salt: [UInt8], certificateHash: [UInt8]) -> String {
-        Digests.hex(Digests.sha256(credential + salt + certificateHash)).uppercased()
+        Hex.encode(Digests.sha256(credential + salt + certificateHash)).uppercased()
     }
 }

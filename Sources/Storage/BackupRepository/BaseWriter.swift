@@ -1,4 +1,5 @@
 package import BlockingClient
+import ByteCoding
 package import ClusterModel
 import Digests
 import NodeLogging
@@ -57,7 +58,7 @@ package final class BaseWriter: @unchecked Sendable {
         try waitForUploads(leaving: 0)
         var fields: [String: String] = [
             "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)",
-            "stored": "\(storedBytes)", "digest": Digests.hex(digest),
+            "stored": "\(storedBytes)", "digest": Hex.encode(digest),
         ]
         fields["files_series"] = String(decoding: tail, as: UTF8.self).matches(of: /\nserver_version = (\d+\.\d+)/).last
             .map { String($0.1) }

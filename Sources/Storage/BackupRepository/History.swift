@@ -1,4 +1,5 @@
 package import BlockingClient
+import ByteCoding
 package import ClusterModel
 import Digests
 import NodeLogging
@@ -232,7 +233,7 @@ package struct History: Sendable {
             part.withUnsafeBytes { hash.update($0) }
             try body(part)
         }
-        guard Digests.hex(hash.digest()) == base.digest else {
+        guard Hex.encode(hash.digest()) == base.digest else {
             throw OperationFailure(.damaged, "the parts of the base backup \(base.name) have been altered")
         }
     }

@@ -1,4 +1,5 @@
 package import BlockingClient
+import ByteCoding
 import CZstd
 import Digests
 package import NodeConfig
@@ -49,7 +50,7 @@ package struct Repository: Sendable {
         func derived(_ key: [UInt8]?, _ purpose: String) -> [UInt8]? {
             key.map { Digests.hmacSHA256(key: $0, Array("ddbnode backup \(purpose)".utf8)) }
         }
-        func check(_ key: [UInt8]?, _ id: String) -> String { derived(key, "check \(id)").map(Digests.hex) ?? "none" }
+        func check(_ key: [UInt8]?, _ id: String) -> String { derived(key, "check \(id)").map(Hex.encode) ?? "none" }
         if let key, key.untrimmedBytes.count < 16 {
             throw OperationFailure("the backup key must have at least 16 bytes; create one with openssl rand -hex 32")
         }

@@ -1,5 +1,5 @@
+import ByteCoding
 package import ClusterModel
-import Digests
 
 /// Everything besides the data on which the replay of transactions depends, and the settings that a restored cluster
 /// inherits. A backup of release 0.2.0 records only the options.
@@ -41,7 +41,7 @@ package struct ServerEnvironment: Equatable, Sendable {
         secretOptionNames = list("secret_options")
         series = fields["series"].flatMap { ServerSeries(version: $0) }
         timeZone =
-            fields["zone_rules"].flatMap { Digests.decodedBase64($0) }.map { .rules($0) }
+            fields["zone_rules"].flatMap { Base64.decode($0) }.map { .rules($0) }
             ?? fields["zone"].map { .variable($0) }
         plugins = list("plugins")
         globals = Fields.group("global.", in: fields)
@@ -58,7 +58,7 @@ package struct ServerEnvironment: Equatable, Sendable {
         fields["plugins"] = plugins.joined(separator: ",")
         fields["cluster"] = clusterName
         switch timeZone {
-        case .rules(let bytes): fields["zone_rules"] = Digests.base64(bytes)
+        case .rules(let bytes): fields["zone_rules"] = Base64.encode(bytes)
         case .variable(let value): fields["zone"] = value
         case nil: break
         }

@@ -1,3 +1,4 @@
+import ByteCoding
 package import ClusterModel
 import DataDirectory
 import Digests
@@ -40,7 +41,7 @@ package struct ConfigurationFile: Sendable {
     /// A replaced backup key is kept under another name, because an earlier repository still needs it.
     package func writeFiles(of configuration: ClusterConfiguration) throws(SystemError) {
         for (key, keyPath, name) in BackupSettings.fileKeys {
-            guard let contents = configuration[key].flatMap({ Digests.decodedBase64($0) }) else { continue }
+            guard let contents = configuration[key].flatMap({ Base64.decode($0) }) else { continue }
             let path: String = directory + "/" + name
             let old: [UInt8]? = try FileIO.readAll(path, bytesMax: TextFile.bytesMax)
             guard old != contents else { continue }
@@ -63,7 +64,7 @@ package struct ConfigurationFile: Sendable {
 
 /// Returns a short name for a secret, by which nodes compare theirs.
 package func fingerprint(of bytes: [UInt8]) -> String {
-    Digests.hex(Array(Digests.hmacSHA256(key: Array("ddbnode fingerprint".utf8), bytes).prefix(8)))
+    Hex.encode(Array(Digests.hmacSHA256(key: Array("ddbnode fingerprint".utf8), bytes).prefix(8)))
 }
 
 /// Returns nil if the file does not exist.

@@ -1,5 +1,5 @@
+import ByteCoding
 import DataDirectory
-import Digests
 import Glibc
 package import NodeConfig
 package import SystemIO
@@ -71,7 +71,7 @@ package struct RotatedSecret: Equatable, Sendable {
         let path: String = Self.path(in: directory)
         let advice: String = "delete it, and configure the secret that the other nodes use"
         guard let lines = try readStateFile(path, advice: advice)?.split(separator: "\n") else { return nil }
-        let secrets: [Secret] = lines.dropFirst().compactMap { Digests.decodedBase64($0).map(Secret.init(bytes:)) }
+        let secrets: [Secret] = lines.dropFirst().compactMap { Base64.decode($0).map(Secret.init(bytes:)) }
         guard secrets.count >= 2 else { throw ConfigurationFailure("\(path) is malformed; \(advice)") }
         replaced = String(lines[0])
         current = secrets[0]
@@ -82,7 +82,7 @@ package struct RotatedSecret: Equatable, Sendable {
     package static func path(in directory: String) -> String { directory + "/" + fileName }
 
     package func store(in directory: String) throws(SystemError) {
-        let lines: [String] = [replaced] + ([current, latest] + accepted).map { Digests.base64($0.bytes) }
+        let lines: [String] = [replaced] + ([current, latest] + accepted).map { Base64.encode($0.bytes) }
         try TextFile.replaceChecksummed(Self.path(in: directory), with: lines.map { $0 + "\n" }.joined())
     }
 

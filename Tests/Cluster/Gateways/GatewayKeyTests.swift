@@ -1,3 +1,4 @@
+import ByteCoding
 import ClusterHarness
 import Digests
 import Glibc
@@ -30,11 +31,11 @@ extension ClusterTier {
                 let identity =
                     """
                     ddbnode gateway \(parts[1]) \
-                    \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))
+                    \(Hex.encode(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))
                     """
                 let client =
                     """
-                    openssl s_client -quiet -tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256 -psk \(Digests.hex(key)) \
+                    openssl s_client -quiet -tls1_3 -ciphersuites TLS_AES_128_GCM_SHA256 -psk \(Hex.encode(key)) \
                     -psk_identity '\(identity)'
                     """
                 return machines.shell("echo '\(line)' | timeout 20 \(client) -connect 127.0.0.1:\(nodePort) 2>&1")

@@ -1,6 +1,6 @@
 import AdminAPI
+import ByteCoding
 import Console
-import Digests
 import Glibc
 import JSONCoding
 package import NodeConfig
@@ -81,7 +81,7 @@ package struct BackupEnabler {
     private func chooseKey(of master: Int, isInUse: Bool) throws(CommandFailure) -> ([UInt8]?, Bool) {
         if let path = wanted.keyFile, FileIO.exists(path) { return (try read(path), false) }
         let existing: [UInt8]? = try client.send(.config(.backupKey), to: master)["key"].flatMap {
-            Digests.decodedBase64($0)
+            Base64.decode($0)
         }
         guard existing == nil, !isInUse else { return (existing, true) }
         return (try randomSecret() + [0x0A], true)
@@ -93,8 +93,8 @@ package struct BackupEnabler {
             ClusterKeys.repository: location, "backup.endpoint": wanted.endpoint, "backup.region": wanted.region,
             "backup.accessKeyId": wanted.accessKeyID, "backup.serverSideEncryption": wanted.serverSideEncryption,
             "backup.addressing": addressing?.rawValue, "backup.kmsKeyId": wanted.kmsKeyID,
-            "backup.keyFile": key.map(Digests.base64), "backup.secretKeyFile": secret.map(Digests.base64),
-            "backup.caFile": try wanted.caFile.map(read).map(Digests.base64),
+            "backup.keyFile": key.map(Base64.encode), "backup.secretKeyFile": secret.map(Base64.encode),
+            "backup.caFile": try wanted.caFile.map(read).map(Base64.encode),
         ]
         return access.merging(schedules) { $1 }.compactMapValues(\.self)
     }

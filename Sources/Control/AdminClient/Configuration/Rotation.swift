@@ -1,6 +1,6 @@
 import AdminAPI
+import ByteCoding
 import Console
-import Digests
 import Glibc
 import JSONCoding
 import NodeConfig
@@ -34,7 +34,7 @@ package struct Rotation {
         let cluster: ClusterOverview = try begin(
             "Connected gateways get new keys. A gateway that is down now will have to join again."
         )
-        let secret: String = Digests.base64(try newSecret(file: path))
+        let secret: String = Base64.encode(try newSecret(file: path))
         let ids: [Int] = cluster.members.map(\.id)
         func run(_ action: RotationAction) throws(CommandFailure) -> [Int: AdminReply] {
             var replies: [Int: AdminReply] = [:]

@@ -1,4 +1,5 @@
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 
@@ -44,7 +45,7 @@ struct Account: Equatable, Sendable {
         var tokens: [DDLToken] = DDLToken.split(loginKey)
         for index in tokens.indices.dropFirst()
         where tokens[index].isString && ["password", "using"].contains(tokens[index - 1].word) {
-            tokens[index].bytes = Array("<digest \(Digests.hex(Digests.sha256(tokens[index].bytes)).prefix(4))>".utf8)
+            tokens[index].bytes = Array("<digest \(Hex.encode(Digests.sha256(tokens[index].bytes)).prefix(4))>".utf8)
         }
         return tokens.text
     }

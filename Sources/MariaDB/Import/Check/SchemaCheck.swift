@@ -1,7 +1,7 @@
 import AdminAPI
 import BlockingClient
+import ByteCoding
 import ClusterModel
-import Digests
 import SystemIO
 
 /// The part of a check that concerns tables and programs.
@@ -359,7 +359,7 @@ extension BlockingConnection {
         // These are a syntax error, and an unknown parser, collation, data type or privilege.
         let numbers: Set<UInt32> = [1064, 1128, 1273, 4161, 1144]
         do throws(OperationFailure) {
-            try run("SET @probe = CONVERT(x'\(Digests.hex(sql))' USING utf8mb4)", "PREPARE probe FROM @probe")
+            try run("SET @probe = CONVERT(x'\(Hex.encode(sql))' USING utf8mb4)", "PREPARE probe FROM @probe")
         } catch {
             if error.isTransient { throw error }
             return numbers.contains(error.number) ? error : nil

@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 import SystemIO
@@ -61,12 +62,12 @@ extension ImportSource {
         guard let sealed = AuthenticatedCipher(key: key).seal(Array(password.utf8), context: "") else {
             throw OperationFailure("OpenSSL cannot encrypt the source's password")
         }
-        return Digests.base64(sealed)
+        return Base64.encode(sealed)
     }
 
     /// Returns nil if the key is another one.
     static func password(sealed: String, key: [UInt8]) -> String? {
-        Digests.decodedBase64(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map {
+        Base64.decode(sealed).flatMap { AuthenticatedCipher(key: key).open($0, context: "") }.map {
             String(decoding: $0, as: UTF8.self)
         }
     }

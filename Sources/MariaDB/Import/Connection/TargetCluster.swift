@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Console
 import Digests
@@ -46,8 +47,8 @@ struct TargetCluster: Sendable {
     /// therefore run under an account of the import, which creates every role.
     func connectForAccounts(creatingOn main: BlockingConnection) throws(OperationFailure) -> BlockingConnection {
         let account = Self.accountsUser + "@localhost"
-        let password = "DDb-0_" + Digests.hex(Digests.sha256(key + "accounts".utf8))
-        let hash = "*" + Digests.hex(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
+        let password = "DDb-0_" + Hex.encode(Digests.sha256(key + "accounts".utf8))
+        let hash = "*" + Hex.encode(Digests.sha1(Digests.sha1(Array(password.utf8)))).uppercased()
         let grants = (try? main.textColumn("SHOW GRANTS FOR \(account)")) ?? []
         if !grants.contains(where: { $0.contains(hash) }) {
             try main.run("GRANT ALL ON *.* TO \(account) IDENTIFIED BY PASSWORD '\(hash)' WITH GRANT OPTION")

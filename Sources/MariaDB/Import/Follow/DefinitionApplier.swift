@@ -1,7 +1,7 @@
 import AdminAPI
 import BinlogFormat
 import BlockingClient
-import Digests
+import ByteCoding
 import StatementGate
 
 /// Gives the source's DDL the outcome on the cluster that it had on the source.
@@ -22,7 +22,7 @@ struct DefinitionApplier {
         // definer.
         guard !parsed.words.effect.objects.isEmpty else { return try stale.add([]) }
         // One transaction can have several statements, which their headers tell apart.
-        let key: String = "\(position) \(Digests.hex(Array(statement.event.prefix(EventHeader.byteCount))))"
+        let key: String = "\(position) \(Hex.encode(Array(statement.event.prefix(EventHeader.byteCount))))"
         let mayHaveRun: Bool = record.list(.pendingStatement).first == key
         // The time zone tables have the same engine on both sides, and only mariadb-tzinfo-to-sql changes them.
         let tables: [QualifiedName] = parsed.tables.filter { !Table.systemDatabases.contains($0.database) }
@@ -100,4 +100,4 @@ struct DefinitionApplier {
 }
 
 /// The server applies the events of a BINLOG statement as a replica would, but logs them under its own ID and GTIDs.
-func binlogStatement(_ events: [UInt8]) -> [UInt8] { Array("BINLOG '\(Digests.base64(events))'".utf8) }
+func binlogStatement(_ events: [UInt8]) -> [UInt8] { Array("BINLOG '\(Base64.encode(events))'".utf8) }

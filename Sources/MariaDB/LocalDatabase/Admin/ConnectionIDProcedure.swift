@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 package import MariaDBConnector
 
@@ -14,7 +15,7 @@ package struct ConnectionIDProcedure: Sendable {
 
     /// The secret follows from the password of the node's administrator, which it does not reveal.
     package init(administrator: DatabaseAccount) {
-        secret = Digests.hex(Digests.sha1(Array((administrator.password + Self.name).utf8)))
+        secret = Hex.encode(Digests.sha1(Array((administrator.password + Self.name).utf8)))
     }
 
     var definitionSQL: [String] {
@@ -36,6 +37,6 @@ package struct ConnectionIDProcedure: Sendable {
     }
 
     package func callSQL(from present: UInt, to id: UInt) -> String {
-        "CALL \(Self.name)(\(id), x'\(Digests.hex(Digests.sha1(Array("\(present),\(id),\(secret)".utf8))))')"
+        "CALL \(Self.name)(\(id), x'\(Hex.encode(Digests.sha1(Array("\(present),\(id),\(secret)".utf8))))')"
     }
 }

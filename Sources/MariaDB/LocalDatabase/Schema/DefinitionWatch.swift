@@ -1,4 +1,4 @@
-import Digests
+import ByteCoding
 import Dispatch
 package import EventLoop
 package import MariaDBConnector
@@ -135,7 +135,7 @@ import SystemIO
         // The server appends this to names that Windows reserves.
         let name: Substring = fileName.hasSuffix("@@@") ? fileName.dropLast(3) : fileName[...]
         return try? await connection.result(
-            of: "SELECT CONVERT(CONVERT(x'\(Digests.hex(Array(name.utf8)))' USING filename) USING utf8mb4)"
+            of: "SELECT CONVERT(CONVERT(x'\(Hex.encode(name))' USING filename) USING utf8mb4)"
         )
         .firstField
     }

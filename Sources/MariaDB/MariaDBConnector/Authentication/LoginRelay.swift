@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 
 /// A client that answers the server's authentication challenges itself, so that the node never sees its password.
@@ -63,11 +64,11 @@ package enum NativePassword {
             return nil
         }
         let stored = definition[start...].prefix { $0 != "'" }
-        guard isParsec else { return Digests.decodedBase64(stored) }
+        guard isParsec else { return Base64.decode(stored) }
         // The text is `P<iteration factor>:<salt>:<key>`; the binary form has the factor as one byte.
         let parts = stored.split(separator: ":")
         guard parts.count == 3, let factor = UInt8(parts[0].dropFirst(), radix: 36),
-            let salt = Digests.decodedBase64(parts[1]), let key = Digests.decodedBase64(parts[2])
+            let salt = Base64.decode(parts[1]), let key = Base64.decode(parts[2])
         else { return nil }
         return [UInt8(ascii: "P"), factor] + salt + key
     }

@@ -1,5 +1,6 @@
 import AdminAPI
 import AdminService
+import ByteCoding
 import ClusterModel
 import DataDirectory
 import Digests
@@ -126,7 +127,7 @@ import SystemIO
         description.user = target.account.user
         description.password = target.account.password
         description.dataDirectory = context.directory.path
-        description.key = Digests.hex(
+        description.key = Hex.encode(
             Digests.hmacSHA256(key: settings.cluster.secret?.bytes ?? [0], Array("ddbnode import".utf8))
         )
         description.mysqlAddress = mysqlAddress()

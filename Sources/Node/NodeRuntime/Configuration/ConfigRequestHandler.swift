@@ -1,11 +1,11 @@
 import AdminAPI
 import AdminService
 import Backup
+import ByteCoding
 import ClusterConfig
 import ClusterModel
 import Consensus
 import DataDirectory
-import Digests
 import Dispatch
 import EventLoop
 import LocalDatabase
@@ -191,7 +191,7 @@ import SystemIO
         guard let bytes = try? FileIO.readAll(path, bytesMax: Self.keyBytesMax) else {
             throw ReplyError(.badRequest, "the backup key \(path) cannot be read; give the key with --key-file")
         }
-        return Digests.base64(bytes)
+        return Base64.encode(bytes)
     }
 
     private func probe(_ change: ConfigChange, _ probe: RepositoryProbe, done: @escaping Done) throws(ReplyError) {

@@ -1,8 +1,8 @@
 import AdminAPI
+import ByteCoding
 import ClusterConfig
 import ClusterModel
 import DataDirectory
-import Digests
 import EventLoop
 import NodeConfig
 import NodeCore
@@ -43,7 +43,7 @@ import SystemIO
     }
 
     private func rotateSecret(_ action: RotationAction, _ secret: String?) throws(ReplyError) -> [String: String] {
-        guard let bytes = secret.flatMap({ Digests.decodedBase64($0) }), bytes == Secret.trimming(bytes),
+        guard let bytes = secret.flatMap({ Base64.decode($0) }), bytes == Secret.trimming(bytes),
             (16...Secret.bytesMax).contains(bytes.count)
         else { throw ReplyError(.badRequest, "the new secret must have 16 to \(Secret.bytesMax) bytes") }
         let new: Secret = Secret(bytes: bytes)

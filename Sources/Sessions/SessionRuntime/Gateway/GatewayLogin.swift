@@ -1,5 +1,5 @@
+import ByteCoding
 import ClusterModel
-import Digests
 import MariaDBConnector
 import MySQLProtocol
 import PeerProtocol
@@ -46,7 +46,7 @@ final class GatewayLogin {
     func accepted(_ reply: [String: String]) {
         client = nil
         isRepeatable = reply["user"] == nil || reply["answer"] != nil
-        request.answer = reply["answer"].flatMap { Digests.decodedBase64($0) } ?? []
+        request.answer = reply["answer"].flatMap { Base64.decode($0) } ?? []
         request.attributes = []
         request.certificateHash = []
     }

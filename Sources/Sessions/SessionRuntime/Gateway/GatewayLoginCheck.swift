@@ -1,6 +1,6 @@
 import Authentication
+import ByteCoding
 import ClusterModel
-import Digests
 import MariaDBConnector
 import PeerProtocol
 
@@ -30,7 +30,7 @@ struct GatewayLoginCheck {
             fields.append(
                 .text(
                     "answer",
-                    Digests.base64(NativePassword.challengeResponse(identity.account?.passwordHash ?? [], salt: salt))
+                    Base64.encode(NativePassword.challengeResponse(identity.account?.passwordHash ?? [], salt: salt))
                 )
             )
         }

@@ -1,3 +1,4 @@
+import ByteCoding
 import ClusterModel
 import EventLoop
 import MariaDBConnector
@@ -140,7 +141,7 @@ enum ProcessList {
         guard let text else { return "null" }
         let escaped = text.unicodeScalars.map { scalar -> String in
             guard scalar.value < 0x20 || scalar == "\"" || scalar == "\\" else { return String(scalar) }
-            return "\\u00" + (scalar.value < 16 ? "0" : "") + String(scalar.value, radix: 16)
+            return "\\u00" + Hex.encode([UInt8(scalar.value)])
         }
         return "\"\(escaped.joined())\""
     }

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// The values of the server variables that tell a client where to connect, and whether it can write there.
 ///
 /// Some drivers read `@@socket` and reconnect there. Clients must therefore see the node's endpoints, never the
@@ -75,8 +77,7 @@ package struct EndpointVariables: Sendable, Equatable {
 
     private static func sqlLiteral(_ value: String, of name: Name) -> String {
         switch name {
-        case .socket, .bindAddress, .reportHost:
-            "_utf8mb4 x'\(value.utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
+        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(Hex.encode(value))'"
         case .port, .reportPort, .extraPort: value
         case .skipNetworking, .readOnly, .txReadOnly, .transactionReadOnly: value == "ON" ? "1" : "0"
         }

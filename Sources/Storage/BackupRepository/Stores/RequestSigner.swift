@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 
 /// Signs requests with AWS Signature Version 4.
@@ -15,7 +16,7 @@ struct RequestSigner: Sendable {
                 character.isASCII
                 && (character.isLetter || character.isNumber || "-._~".contains(character)
                     || keepsSlashes && character == "/")
-            return isKept ? String(character) : "%" + Digests.hex([byte]).uppercased()
+            return isKept ? String(character) : "%" + Hex.encode([byte]).uppercased()
         }.joined()
     }
 
@@ -33,7 +34,7 @@ struct RequestSigner: Sendable {
             sorted.map { "\($0):\($1)\n" }.joined(), names, headers["x-amz-content-sha256"] ?? "",
         ]
         let scope = [String(time.prefix(8)), region, "s3", "aws4_request"]
-        let digest = Digests.hex(Digests.sha256(Array(request.joined(separator: "\n").utf8)))
+        let digest = Hex.encode(Digests.sha256(Array(request.joined(separator: "\n").utf8)))
         let text = ["AWS4-HMAC-SHA256", time, scope.joined(separator: "/"), digest].joined(separator: "\n")
         let signature = (scope + [text]).reduce(Array("AWS4\(secretKey)".utf8)) {
             Digests.hmacSHA256(key: $0, Array($1.utf8))
@@ -41,7 +42,7 @@ struct RequestSigner: Sendable {
         return
             """
             AWS4-HMAC-SHA256 \
-            Credential=\(accessKeyID)/\(scope.joined(separator: "/")),SignedHeaders=\(names),Signature=\(Digests.hex(signature))
+            Credential=\(accessKeyID)/\(scope.joined(separator: "/")),SignedHeaders=\(names),Signature=\(Hex.encode(signature))
             """
     }
 }

@@ -1,4 +1,5 @@
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 import NodeConfig
@@ -45,7 +46,7 @@ final class S3Store: ObjectStore {
     func put(_ name: String, _ bytes: [UInt8]) throws(OperationFailure) {
         // A bucket with Object Lock takes no object without Content-MD5.
         var headers: [String: String] = encryptionHeaders
-        headers["content-md5"] = Digests.md5(bytes).map(Digests.base64)
+        headers["content-md5"] = Digests.md5(bytes).map(Base64.encode)
         headers["content-type"] = "application/octet-stream"
         do throws(OperationFailure) {
             _ = try request("PUT", key: address.prefix + name, headers: headers, body: bytes)
@@ -182,7 +183,7 @@ final class S3Store: ObjectStore {
         var headers: [String: String] = headers
         headers["host"] = address.host
         headers["x-amz-date"] = Moment.now.text.filter { $0 != "-" && $0 != ":" }
-        headers["x-amz-content-sha256"] = Digests.hex(Digests.sha256(body ?? []))
+        headers["x-amz-content-sha256"] = Hex.encode(Digests.sha256(body ?? []))
         headers["x-amz-security-token"] = keys.sessionToken
         let signer: RequestSigner = RequestSigner(accessKeyID: keys.id, secretKey: keys.secret, region: region)
         headers["authorization"] = signer.authorization(method, path: path, query: query, headers: headers)

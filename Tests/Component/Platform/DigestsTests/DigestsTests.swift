@@ -1,3 +1,4 @@
+import ByteCoding
 import Digests
 import Testing
 
@@ -37,7 +38,7 @@ struct DigestsTests {
         ] as [([UInt8], [UInt8], String)]
     )
     func `HMAC-SHA256 is that of RFC 4231`(_ key: [UInt8], _ message: [UInt8], _ digest: String) {
-        #expect(Digests.hex(Digests.hmacSHA256(key: key, message)) == digest)
+        #expect(Hex.encode(Digests.hmacSHA256(key: key, message)) == digest)
     }
 
     @Test(arguments: [
@@ -46,7 +47,7 @@ struct DigestsTests {
         ("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq", "84983e441c3bd26ebaae4aa1f95129e5e54670f1"),
     ])
     func `SHA-1 is that of RFC 3174`(_ message: String, _ digest: String) {
-        #expect(Digests.hex(Digests.sha1(Array(message.utf8))) == digest)
+        #expect(Hex.encode(Digests.sha1(Array(message.utf8))) == digest)
     }
 
     @Test func `CRC-32 has its check value, in one piece or in many`() {
@@ -59,7 +60,7 @@ struct DigestsTests {
 
     /// Of the empty input the value is published with XXH3 (XXH_VERSION 0.8, seed 0).
     @Test func `a stream's hash is XXH3's, in one piece or in many, and another for another order`() {
-        #expect(Digests.hex(StreamHash().digest()) == "99aa06d3014798d86001c324468d497f")
+        #expect(Hex.encode(StreamHash().digest()) == "99aa06d3014798d86001c324468d497f")
         let message = (0..<100_000).map { UInt8(truncatingIfNeeded: $0 &* 31 ^ $0 >> 8) }
         func hash(_ pieces: [ArraySlice<UInt8>]) -> [UInt8] {
             let hash = StreamHash()
@@ -85,7 +86,7 @@ struct DigestsTests {
     @Test func `a native password's response is checked as the server does`() {
         // SHA1(SHA1('secret')) is what MariaDB's PASSWORD('secret') shows.
         #expect(
-            Digests.hex(Digests.sha1(Digests.sha1(Array("secret".utf8)))) == "14e65567abdb5135d0cfd9a70b3032c179a49ee7"
+            Hex.encode(Digests.sha1(Digests.sha1(Array("secret".utf8)))) == "14e65567abdb5135d0cfd9a70b3032c179a49ee7"
         )
         let salt = [UInt8](1...20)
         let once = Digests.sha1(Array("secret".utf8))
@@ -104,40 +105,5 @@ struct DigestsTests {
         #expect(Set(made).count == 100 && made.allSatisfy { $0.count == 16 })
         #expect(try Digests.randomHex(16).count == 32)
         #expect(try Digests.randomBytes(0).isEmpty)
-    }
-
-    @Test func `hexadecimal digits are lower case, two a byte`() {
-        #expect(Digests.hex([0x00, 0x0f, 0xa0, 0xff]) == "000fa0ff")
-        #expect(bytes("000fa0ff") == [0x00, 0x0f, 0xa0, 0xff])
-    }
-}
-
-@Suite struct CompressionTests {
-    private func pack(_ bytes: [UInt8]) -> [UInt8]? { bytes.withUnsafeBytes { Compression.deflated($0) } }
-
-    @Test func `bytes come back as they were`() throws {
-        for bytes in [[UInt8](repeating: 7, count: 1_000_000), (0..<5000).map { UInt8(truncatingIfNeeded: $0 / 3) }] {
-            let packed = try #require(pack(bytes))
-            #expect(packed.count < bytes.count / 2)
-            #expect(Compression.inflated(packed, count: bytes.count) == bytes)
-        }
-    }
-
-    @Test func `what can't be made smaller is left alone`() throws {
-        #expect(pack([]) == nil)
-        #expect(pack([UInt8](repeating: 1, count: 64)) == nil)
-        #expect(pack(try Digests.randomBytes(10_000)) == nil)
-    }
-
-    @Test func `damage and lies about the length are found`() throws {
-        let bytes = [UInt8](repeating: 7, count: 10_000)
-        var packed = try #require(pack(bytes))
-        for count in [0, -1, 9999, 10_001, 1 << 40] {
-            #expect(Compression.inflated(packed, count: count) == nil, "\(count)")
-        }
-        #expect(Compression.inflated(Array(packed.dropLast()), count: 10_000) == nil)
-        #expect(Compression.inflated([], count: 10_000) == nil)
-        packed[packed.count / 2] ^= 0x55
-        #expect(Compression.inflated(packed, count: 10_000) != bytes)
     }
 }

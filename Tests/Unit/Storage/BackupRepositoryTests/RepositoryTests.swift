@@ -1,4 +1,5 @@
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 import NodeConfig
@@ -16,7 +17,7 @@ struct RepositoryTests {
     private func open(key: [UInt8]?, format: Repository.Format = .second) throws -> Repository {
         // Release 0.2.0 wrote this header, with a key that it did not trim.
         if format == .first, let key, try store.find(repositoryHeaderName) == nil {
-            let check = Digests.hex(Digests.hmacSHA256(key: key, Array("ddbnode backup check id".utf8)))
+            let check = Hex.encode(Digests.hmacSHA256(key: key, Array("ddbnode backup check id".utf8)))
             try store.put(
                 repositoryHeaderName,
                 Fields.encode(["format": format.rawValue, "cluster": "ddb", "id": "id", "key": check])
@@ -97,7 +98,7 @@ struct RepositoryTests {
         ) -> Substring {
             let headers = [
                 "host": "examplebucket.s3.amazonaws.com", "x-amz-date": "20130524T000000Z",
-                "x-amz-content-sha256": Digests.hex(Digests.sha256(Array(body.utf8))),
+                "x-amz-content-sha256": Hex.encode(Digests.sha256(Array(body.utf8))),
             ]
             return signer.authorization(method, path: path, query: query, headers: headers.merging(more) { $1 }).suffix(
                 64

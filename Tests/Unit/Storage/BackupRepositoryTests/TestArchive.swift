@@ -1,5 +1,6 @@
 import BinlogFormat
 import BlockingClient
+import ByteCoding
 import ClusterModel
 import Digests
 import NodeConfig
@@ -92,7 +93,7 @@ struct TestArchive {
             directory + "/manifest",
             fields: [
                 "position": "\(Self.position(sequence))", "time": "\(time)", "parts": "1",
-                "digest": Digests.hex(hash.digest()),
+                "digest": Hex.encode(hash.digest()),
             ]
         )
     }
