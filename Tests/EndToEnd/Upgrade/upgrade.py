@@ -141,7 +141,8 @@ def replace_all(nodes: Cluster, binary: str) -> None:
     for node in nodes.nodes + nodes.gateways:
         node.binary = binary
         node.start()
-    nodes.wait_until_well()
+    for node in nodes.nodes:
+        node.wait_until_serving()
 
 
 def require_setting(nodes: Cluster, key: str, value: str) -> None:
@@ -259,6 +260,7 @@ def keep_settings_in_full_stop(commit: str, new: str) -> None:
         for option, value in (("long_query_time", "5"), ("lock_wait_timeout", "77")):
             output(old, "config", "set", nodes.master().address, f"database.options.{option}", value)
         replace_all(nodes, new)
+        nodes.wait_until_well()
 
         def require_values(expected: str) -> None:
             wait(f"new sessions have {expected}", lambda: {node.run_by_driver(VALUES_SQL) for node in nodes.nodes + nodes.gateways} == {expected})
@@ -469,6 +471,7 @@ def replace_views(commit: str, new: str) -> None:
         # A node that restarts itself gets the new program in its former sandbox.
         second.may_chown = True
         replace_all(nodes, new)
+        writer.wait_for_writes()
         if nodes.master() is not second:
             nodes.master().run(".switchover 2")
         replace_view(2, "")
