@@ -1,5 +1,6 @@
 import ClusterModel
 import Consensus
+import Replication
 
 /// A master's side of the cluster's configuration.
 struct Configuring {
@@ -10,6 +11,8 @@ struct Configuring {
 
 enum ConfigurationMessage {
     case read(Epoch), send(ClusterConfiguration), check
+    /// A member's request with its own copy, and the master's version if that is ready.
+    case fetch(ClusterConfiguration), fetched(ClusterConfiguration?)
     /// The copy is nil if the member does not follow that master.
     case copy(ClusterConfiguration?), verdict(ConfigurationWriter.Verdict)
 }
@@ -53,20 +56,88 @@ extension SimulatedNode {
 
     func received(_ message: ConfigurationMessage, number: Int, from sender: Sender) {
         func answer(_ reply: ConfigurationMessage) { send(.configuration(reply, number: number), at: sender.place) }
-        func follows(_ epoch: Epoch) -> Bool {
-            epoch == election.epoch && leading == nil || cluster.breaks(.formerMasterConfigures)
-        }
         switch message {
-        case .read(let epoch): answer(.copy(follows(epoch) ? folder.configuration : nil))
+        case .read(let epoch):
+            let follows: Bool = ConfigurationFollowerMachine.follows(
+                sender.id,
+                in: epoch,
+                followerView(hearing: sender, epoch)
+            )
+            answer(.copy(follows ? folder.configuration : nil))
         case .check: answer(.verdict(cluster.chance(5) ? .refuses : .accepts))
         case .send(let document):
-            // A member's disk may be full for this file alone.
-            guard follows(document.stamp.epoch), !isLame || cluster.isCalm else { return answer(.copy(nil)) }
-            if !folder.configuration.isReplaced(by: document, in: document.stamp.epoch) || store(document) {
-                answer(.copy(folder.configuration))
+            switch ConfigurationFollowerMachine.verdict(
+                on: document,
+                from: sender.id,
+                followerView(hearing: sender, document.stamp.epoch)
+            ) {
+            case .refuse: answer(.copy(nil))
+            case .keepCopy: answer(.copy(folder.configuration))
+            case .store: answer(.copy(install(document) ? folder.configuration : nil))
             }
+        case .fetch(let copy):
+            handle { $0.received(copy, from: sender.id, $1) }
+            let writer: ConfigurationWriter? = leading?.configuring?.writer
+            answer(.fetched(writer?.isReady == true ? writer?.document : nil))
+        case .fetched(let document): fetchEnded(number, document)
         case .copy(let copy): requestEnded(number, copy: copy)
         case .verdict(let verdict): requestEnded(number, verdict: verdict)
+        }
+    }
+
+    private var followerView: ConfigurationFollowerMachine.View {
+        ConfigurationFollowerMachine.View(
+            copy: folder.configuration,
+            epoch: election.epoch,
+            leader: election.leader,
+            isLeader: election.isLeader,
+            side: side
+        )
+    }
+
+    private func followerView(hearing master: Sender, _ epoch: Epoch) -> ConfigurationFollowerMachine.View {
+        guard cluster.breaks(.formerMasterConfigures) else { return followerView }
+        return ConfigurationFollowerMachine.View(
+            copy: folder.configuration,
+            epoch: epoch,
+            leader: master.id,
+            isLeader: false,
+            side: side
+        )
+    }
+
+    /// A member's disk may be full for this file alone.
+    private func install(_ document: ClusterConfiguration) -> Bool { (!isLame || cluster.isCalm) && store(document) }
+
+    /// Runs with each heartbeat that a follower receives.
+    func fetchConfigurationIfNeeded() {
+        guard cluster.options.changesConfiguration, let master = following.leader?.id else { return }
+        let theirs: String? = following.receiver?.masterProfile?.configurationFingerprint
+        let comparison: ConfigurationFollowerMachine.Comparison =
+            theirs == nil ? .unknown : theirs == configurationFingerprint ? .equal : .different
+        guard
+            configurationFollower.beginsFetch(
+                comparison,
+                hasUnpublishedLabels: false,
+                nowMs: nowMs * SimulatedSnapshot.speed
+            )
+        else { return }
+        cluster.ledger.count += 1
+        let number: Int = cluster.ledger.count
+        configurationFetch = number
+        after(us: SimulatedCluster.electionTimeoutMs * 500) { [self] in fetchEnded(number, nil) }
+        send(.configuration(.fetch(folder.configuration), number: number), to: master)
+    }
+
+    var configurationFingerprint: String { "\(folder.configuration.stamp.epoch).\(folder.configuration.stamp.version)" }
+
+    private func fetchEnded(_ number: Int, _ document: ClusterConfiguration?) {
+        guard configurationFetch == number else { return }
+        configurationFetch = nil
+        if configurationFollower.fetchEnded(document, followerView, nowMs: nowMs * SimulatedSnapshot.speed),
+            let document
+        {
+            _ = install(document)
         }
     }
 

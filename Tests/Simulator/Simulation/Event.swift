@@ -72,7 +72,7 @@ enum Datagram {
     var isAsked: Bool {
         switch self {
         case .election(.voteReply), .members, .epoch, .recorded, .yielded, .claim, .verdict, .undone: false
-        case .configuration(.copy, _), .configuration(.verdict, _): false
+        case .configuration(.copy, _), .configuration(.verdict, _), .configuration(.fetched, _): false
         case .election, .leads, .epochWanted, .record, .configuration: true
         }
     }

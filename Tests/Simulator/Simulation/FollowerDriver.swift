@@ -190,6 +190,7 @@ extension SimulatedNode {
         lookAtTail()
         lookAtSplit()
         tellLeader()
+        fetchConfigurationIfNeeded()
         guard !folder.isWitness else { return }
         if cluster.chance(cluster.weather.purgePercent) { database.purgeJournal() }
         considerSnapshot()

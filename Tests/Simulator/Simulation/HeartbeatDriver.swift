@@ -89,6 +89,7 @@ extension SimulatedNode {
         let turnsMs: Int = nowMs * SimulatedSnapshot.speed / 5
         guard let turn = leading?.rebuildTurns.assign(requests, nowMs: turnsMs) else { return }
         leading?.profile.rebuildTurn = turn
+        if cluster.options.changesConfiguration { leading?.profile.configurationFingerprint = configurationFingerprint }
         guard let profile = leading?.profile else { return }
         for peer in peers { send(on: peer.link) { $0.checkTimeout(nowMs: $1) + $0.profileChanged(to: profile) } }
     }

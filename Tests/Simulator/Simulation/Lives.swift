@@ -111,6 +111,8 @@ extension SimulatedNode {
         isAsking = false
         database.close()
         following = Following()
+        configurationFollower = ConfigurationFollowerMachine(startedAtMs: 0)
+        configurationFetch = nil
         forgetEvents()
         cluster.breakLinks(of: place, noticeUs: 50_000)
     }

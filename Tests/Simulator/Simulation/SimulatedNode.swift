@@ -54,6 +54,9 @@ final class SimulatedNode {
     var promotedUntilMs = Int.min
     var following = Following()
     var leading: Leading?
+    var configurationFollower: ConfigurationFollowerMachine = ConfigurationFollowerMachine(startedAtMs: 0)
+    /// The number of the request with which it is fetching the configuration.
+    var configurationFetch: Int?
     var splitting: Splitting = Splitting()
     var sitePreference: SitePreference = SitePreference()
     /// Its `failover.mode` is manual.

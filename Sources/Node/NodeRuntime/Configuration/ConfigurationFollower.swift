@@ -11,100 +11,87 @@ import Replication
 import Slave
 import Telemetry
 
-/// Keeps this node's copy of the cluster's configuration equal to its master's.
+/// Keeps this node's copy of the cluster's configuration equal to its master's, as `ConfigurationFollowerMachine`
+/// decides.
 @LoopActor final class ConfigurationFollower {
+    private typealias Machine = ConfigurationFollowerMachine
+
     private static let timeoutMs: Int = 5000
-    private static let retryMs: Int = 1000
-    private static let catchUpMsMax: Int = 120_000
 
     private unowned let node: any NodeServices
-    private var pausedUntilMs: Int = 0
-    /// A node that has missed a change while it was down restarts by itself to apply it, but only at its first contact
-    /// with a master.
-    private var mayRestartUntilMs: Int = EventLoop.nowMs() + ConfigurationFollower.catchUpMsMax
+    private var machine: Machine = Machine(startedAtMs: EventLoop.nowMs()) {
+        didSet { if machine.hasCompared { context.hasComparedConfiguration = true } }
+    }
 
     init(_ node: any NodeServices) { self.node = node }
 
     private var context: NodeContext { node.context }
     private var copy: ClusterConfiguration { context.clusterConfiguration }
 
-    /// From now on, a restart is the operator's decision.
-    func forbidRestart() { mayRestartUntilMs = 0 }
+    private var view: Machine.View {
+        let elections: ElectionDriver = node.elections
+        return Machine.View(
+            copy: copy,
+            epoch: elections.epoch,
+            leader: elections.leader,
+            isLeader: elections.isLeader,
+            side: context.splitSide
+        )
+    }
+
+    func forbidRestart() { machine.forbidRestart() }
 
     /// Answers `PeerRequest.readConfiguration`.
     func read(by master: NodeID, in epoch: Epoch) -> PeerReply {
-        isFollowing(master, in: epoch) ? .configuration(copy) : .failed
+        Machine.follows(master, in: epoch, view) ? .configuration(copy) : .failed
     }
 
     /// Answers `PeerRequest.storeConfiguration`.
     func store(_ document: ClusterConfiguration, from master: NodeID) -> PeerReply {
-        guard isFollowing(master, in: document.stamp.epoch) else { return .failed }
-        return !copy.isReplaced(by: document, in: node.elections.epoch) || adopt(document)
-            ? .configuration(copy) : .failed
+        switch Machine.verdict(on: document, from: master, view) {
+        case .refuse: .failed
+        case .keepCopy: .configuration(copy)
+        case .store: install(document) ? .configuration(copy) : .failed
+        }
     }
 
-    /// The two sides of a split can have the same epoch.
-    private func isFollowing(_ master: NodeID, in epoch: Epoch) -> Bool {
-        epoch == node.elections.epoch && !node.elections.isLeader && !context.splitSide.excludes(master)
-            && node.elections.leader ?? master == master
-    }
-
-    /// Fetches the master's version if this node has just started, has another, or must publish its site or vote. Call
-    /// this several times a second.
+    /// Call this several times a second.
     func tick() {
         if node.roles.current.master != nil { forbidRestart() }
-        guard EventLoop.nowMs() >= pausedUntilMs, let link = node.roles.leaderLink, let master = link.leader else {
-            return
-        }
+        guard let link = node.roles.leaderLink, let master = link.leader else { return }
         // The member list comes with the log, so a new node that begins with a snapshot may not have one.
-        guard
-            let address = context.membership.memberSet.member(master).map({ node.elections.address(of: $0) })
-                ?? link.leaderAddress
-        else { return }
-        let theirs: String? = link.isJoined ? link.masterProfile?.configurationFingerprint : nil
+        let listed: NodeAddress? = context.membership.memberSet.member(master).map { node.elections.address(of: $0) }
+        guard let address = listed ?? link.leaderAddress else { return }
         let labels: [String: String?] = context.unpublishedLabels
-        if theirs == context.configurationFingerprint {
-            context.hasComparedConfiguration = true
-            forbidRestart()
-        }
-        // A node that is about to take a snapshot has no link, so its first request does without the master's
-        // fingerprint.
-        guard
-            !labels.isEmpty
-                || theirs.map({ $0 != context.configurationFingerprint }) ?? !context.hasComparedConfiguration
+        guard machine.beginsFetch(comparison(on: link), hasUnpublishedLabels: !labels.isEmpty, nowMs: EventLoop.nowMs())
         else { return }
-        pausedUntilMs = .max
-        PeerClient(context, master, address.description).sendRequestAndClose(
-            .fetchConfiguration(copy: copy, labels: labels),
-            milliseconds: Self.timeoutMs
-        ) { [self] reply in
-            pausedUntilMs = EventLoop.nowMs() + Self.retryMs
-            context.hasComparedConfiguration = true
-            if let document = reply?.configuration, !context.isStopping, !node.elections.isLeader { fetched(document) }
+        let request: PeerRequest = .fetchConfiguration(copy: copy, labels: labels)
+        PeerClient(context, master, address.description).sendRequestAndClose(request, milliseconds: Self.timeoutMs) {
+            [self] reply in
+            let document: ClusterConfiguration? = context.isStopping ? nil : reply?.configuration
+            if machine.fetchEnded(document, view, nowMs: EventLoop.nowMs()), let document { _ = install(document) }
         }
     }
 
-    private func fetched(_ document: ClusterConfiguration) {
-        // A new node learns its master's epoch only with its link.
-        let epoch: Epoch = max(node.elections.epoch, document.stamp.epoch)
-        if copy.isReplaced(by: document, in: epoch) { adopt(document) }
+    private func comparison(on link: LeaderLink) -> Machine.Comparison {
+        guard let theirs = link.masterProfile?.configurationFingerprint else { return .unknown }
+        return theirs == context.configurationFingerprint ? .equal : .different
     }
 
-    @discardableResult private func adopt(_ document: ClusterConfiguration) -> Bool {
+    /// Returns whether the document has been stored.
+    private func install(_ document: ClusterConfiguration) -> Bool {
         let keeper: ConfigurationKeeper = node.configuration
-        let pending: [String] = keeper.summary.pendingKeys
+        let formerlyPending: [String] = keeper.summary.pendingKeys
         guard (try? keeper.install(document)) != nil else { return false }
-        defer { forbidRestart() }
-        guard EventLoop.nowMs() < mayRestartUntilMs, node.roles.current.master == nil,
-            !keeper.summary.pendingKeys.allSatisfy(pending.contains)
-        else {
-            return true
+        let pending: [String] = keeper.summary.pendingKeys
+        let needsRestart: Bool = node.roles.current.master == nil && !pending.allSatisfy(formerlyPending.contains)
+        if machine.stored(needsRestart: needsRestart, nowMs: EventLoop.nowMs()) {
+            context.log.notice(
+                "restarting to apply the cluster's configuration",
+                ["keys": pending.joined(separator: ",")]
+            )
+            try? node.process?.restart()
         }
-        context.log.notice(
-            "restarting to apply the cluster's configuration",
-            ["keys": keeper.summary.pendingKeys.joined(separator: ",")]
-        )
-        try? node.process?.restart()
         return true
     }
 }
