@@ -470,13 +470,15 @@ let testTargets: [Target] = [
         "Tests/Component/Cluster/SlaveTests",
         [
             "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "Logging",
-            "MariaDBConnector", "NodeLogging", "Replication",
-            "ReplicationLog", "Slave", "ComponentHarness",
+            "MariaDBConnector", "NodeCore", "NodeLogging", "Replication", "ReplicationLog", "Slave", "ComponentHarness",
         ]
     ),
     tests(
         "Tests/Component/Cluster/SnapshotsTests",
-        ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "ComponentHarness", "TextProtocol"]
+        [
+            "ClusterModel", "EventLoop", "NodeCore", "Replication", "SlaveMachine", "Snapshots", "ComponentHarness",
+            "TextProtocol",
+        ]
     ),
     tests(
         "Tests/Component/MariaDB/LocalDatabaseTests",

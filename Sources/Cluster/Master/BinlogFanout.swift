@@ -13,13 +13,13 @@ import SchemaCatalog
     private static let ringBytesMax = 4 << 20
 
     private let context: NodeContext
+    private let scope: RoleScope
     private var stream: BinlogStream?
     private var eventRing = EventRing(after: .start, bytesMax: 0)
     private var feeds: [SlaveFeed] = []
     private var isPaused = false
     /// Whether commits, or the replies to them, wait for acknowledgements.
     private var isGating: Bool = false
-    private var isClosed: Bool = false
     /// The position up to which earlier streams have reported DDL.
     private var examinedPosition: Position?
     private var delaysCommits = false
@@ -31,7 +31,10 @@ import SchemaCatalog
     /// Called with the position up to which the master's binlog has been read, and is therefore durable.
     package var onDurablePosition: (@LoopActor (Position) -> Void)?
 
-    package init(_ context: NodeContext) { self.context = context }
+    package init(_ context: NodeContext, _ scope: RoleScope) {
+        self.context = context
+        self.scope = scope
+    }
 
     /// Receives the size and the end of each frame. Returns whether spare slaves may receive it later.
     var defersFrame: @LoopActor (Int, Position) -> Bool = { _, _ in false }
@@ -118,7 +121,7 @@ import SchemaCatalog
     // MARK: The stream
 
     private func openStream(after position: Position) {
-        guard !isClosed else { return }
+        guard !scope.hasEnded else { return }
         if let examinedPosition, examinedPosition < position {
             context.database.schema.invalidate(SchemaScope.everything)
             context.database.schema.shared.definitionChanges.record(DefinitionScope.everything)
@@ -183,7 +186,7 @@ import SchemaCatalog
     private func streamFailed(_ why: String) {
         context.log.warning("the end of the binlog can't be read", ["why": why])
         endStreamAndDetachFeeds()
-        context.loop.after(milliseconds: 1000) { [weak self] in
+        scope.after(milliseconds: 1000) { [weak self] in
             guard let self, self.stream == nil else { return }
             self.openStream(after: self.context.appliedPosition.value)
         }
@@ -196,8 +199,6 @@ import SchemaCatalog
         eventRing = EventRing(after: .start, bytesMax: 0)
     }
 
-    package func close() {
-        isClosed = true
-        closeStream()
-    }
+    /// Call this once the scope has ended, so that no other stream is opened.
+    package func close() { closeStream() }
 }

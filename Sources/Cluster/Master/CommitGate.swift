@@ -5,7 +5,7 @@ package import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import NodeConfig
-import NodeCore
+package import NodeCore
 import NodeLogging
 import Telemetry
 
@@ -31,6 +31,7 @@ import Telemetry
 
     private unowned let delegate: any MasterDelegate
     private var context: NodeContext { delegate.context }
+    private let scope: RoleScope
     private let fanout: BinlogFanout
     package private(set) var quorumTracker: QuorumTracker
     package private(set) var state = State.open
@@ -38,7 +39,6 @@ import Telemetry
     /// Whether commits are gated even if they wait only for this node. True with a witness, which must know the in-sync
     /// set.
     private var gatesEveryCommit = false
-    private var isClosed = false
     /// The loop time at which the quorum was lost, or nil while enough slaves are reachable.
     private var quorumLostSinceMs: Int?
     private var isQuorumLossLogged = false
@@ -55,8 +55,9 @@ import Telemetry
     package var onWatermarkMoved: (@LoopActor () -> Void)?
 
     /// - Parameter marker: the epoch's first log entry, if the epoch began with one.
-    package init(_ host: any MasterDelegate, _ fanout: BinlogFanout, marker: GTID?) {
+    package init(_ host: any MasterDelegate, _ scope: RoleScope, _ fanout: BinlogFanout, marker: GTID?) {
         self.delegate = host
+        self.scope = scope
         self.fanout = fanout
         let own = host.context.id
         quorumTracker = QuorumTracker(
@@ -98,7 +99,7 @@ import Telemetry
 
     /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving.
     package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (StepResult) -> Void) {
-        guard !isClosed else { return done(.failure("this node is no longer master")) }
+        guard !scope.hasEnded else { return done(.failure("this node is no longer master")) }
         isDatabaseUp = true
         guard mustGateCommits else {
             fanout.follow(after: binlog)
@@ -213,14 +214,14 @@ import Telemetry
 
     private func enableSemiSyncWhileServing() {
         // On a closed gate, enabling semi-sync would limit the applied position, and nothing would lift that limit.
-        guard !isClosed else { return }
+        guard !scope.hasEnded else { return }
         context.database.readPositions { [self] result in
-            guard !isClosed, mustGateCommits, isDatabaseUp, state == .open else { return }
+            guard !scope.hasEnded, mustGateCommits, isDatabaseUp, state == .open else { return }
             let position = (try? result.get().binlogEnd) ?? context.appliedPosition.value
             enableSemiSync(after: position) { [self] enabled in
                 guard let problem = enabled.failure?.description else { return }
                 context.log.error(problem)
-                context.loop.after(milliseconds: 1000) { [self] in
+                scope.after(milliseconds: 1000) { [self] in
                     state = .open
                     enableSemiSyncWhileServing()
                 }
@@ -289,9 +290,8 @@ import Telemetry
         onCommitPositionMoved?()
     }
 
-    /// Closes the gate because this node is no longer the leader.
+    /// Closes the gate once the scope has ended, because this node is no longer the leader.
     package func close() {
-        isClosed = true
         isDatabaseUp = false
         onWatermarkMoved = nil
         onCommitPositionMoved = nil

@@ -1,5 +1,6 @@
 package import ClusterModel
 package import EventLoop
+package import NodeCore
 import Replication
 
 /// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching
@@ -12,14 +13,16 @@ import Replication
     private static let batchingDelayMs = 4
 
     private let loop: EventLoop
+    private let scope: RoleScope
     private let broadcast: @LoopActor () -> Void
     private var commitRate = EventRate()
     private var previousCommitLimit: CommitLimit?
-    private var batchTimer: TimerID?
+    private var batchTimer: RoleScope.Timer?
     private var isScheduledAtTurnEnd = false
 
-    package init(_ loop: EventLoop, tell: @escaping @LoopActor () -> Void) {
+    package init(_ loop: EventLoop, _ scope: RoleScope, tell: @escaping @LoopActor () -> Void) {
         self.loop = loop
+        self.scope = scope
         self.broadcast = tell
     }
 
@@ -35,7 +38,7 @@ import Replication
         }
         guard commitRate.perSecond >= Self.batchingCommitsPerSecond else { return broadcastAtTurnEnd() }
         guard batchTimer == nil, !isScheduledAtTurnEnd else { return }
-        batchTimer = loop.after(milliseconds: Self.batchingDelayMs) { [weak self] in self?.loopIterationEnded() }
+        batchTimer = scope.after(milliseconds: Self.batchingDelayMs) { [weak self] in self?.loopIterationEnded() }
     }
 
     private func broadcastAtTurnEnd() {
@@ -46,7 +49,7 @@ import Replication
 
     package func loopIterationEnded() {
         isScheduledAtTurnEnd = false
-        loop.cancel(batchTimer)
+        scope.cancel(batchTimer)
         batchTimer = nil
         broadcast()
     }

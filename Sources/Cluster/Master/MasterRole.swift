@@ -63,16 +63,16 @@ import SystemIO
         let context = host.context
         self.epoch = epoch
         scope = RoleScope(context.loop)
-        fanout = BinlogFanout(host.context)
-        throttle = WriteThrottle(context)
+        fanout = BinlogFanout(context, scope)
+        throttle = WriteThrottle(context, scope)
         revertGuard = RevertGuard(context)
 
         let begun = replica.flatMap { Takeover.start(epoch, own: context.id, logEnd: $0.logEnd) }
         if replica != nil, begun == nil { return nil }
-        commitGate = CommitGate(host, fanout, marker: begun?.0.epochMarker)
-        membershipDriver = MembershipDriver(host, commitGate)
-        shipping = ShippingSchedule(context.loop, fanout)
-        readIndexRounds = ReadIndexRounds(context.loop) { context.settings.replication.ackTimeoutMs }
+        commitGate = CommitGate(host, scope, fanout, marker: begun?.0.epochMarker)
+        membershipDriver = MembershipDriver(host, scope, commitGate)
+        shipping = ShippingSchedule(context.loop, scope, fanout)
+        readIndexRounds = ReadIndexRounds(context.loop, scope) { context.settings.replication.ackTimeoutMs }
         positionPoll = PositionPoll(
             context.database,
             as: .master,
@@ -665,7 +665,7 @@ import SystemIO
         membershipDriver.stopAdmitting()
         positionPoll.stop()
         readIndexRounds.close()
-        throttle.stop()
+        throttle.liftLimit()
         commitGate.close()
         delegate.transactionIDs.stopMaintenance()
         delegate.snapshots.abortAllTransfers("the donor is no longer master")

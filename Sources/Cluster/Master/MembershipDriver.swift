@@ -13,6 +13,7 @@ package import SystemIO
 @LoopActor package final class MembershipDriver {
     private unowned let delegate: any MasterDelegate
     private var context: NodeContext { delegate.context }
+    private let scope: RoleScope
     private let commitGate: CommitGate
     /// Nil until this master has stored its own list, which includes itself. No node is admitted before that.
     private var memberChanges: MemberChanges? { didSet { notifyIfListCommitted() } }
@@ -35,8 +36,9 @@ package import SystemIO
         case notStored(SystemError)
     }
 
-    package init(_ host: any MasterDelegate, _ gate: CommitGate) {
+    init(_ host: any MasterDelegate, _ scope: RoleScope, _ gate: CommitGate) {
         self.delegate = host
+        self.scope = scope
         self.commitGate = gate
     }
 
@@ -69,6 +71,7 @@ package import SystemIO
         try perform(actions, begun)
     }
 
+    /// Also fails the callers that wait for the list to be committed.
     package func stopAdmitting() { memberChanges = nil }
 
     // MARK: Waiting for commit
@@ -76,10 +79,11 @@ package import SystemIO
     /// Calls `done` with true once enough nodes store the list that any future leader has it, or with false after
     /// `replication.ackTimeoutMs`.
     func whenListCommitted(_ done: @escaping @LoopActor (Bool) -> Void) {
+        guard !scope.hasEnded else { return done(false) }
         lastWaiterNumber += 1
         let number = lastWaiterNumber
         commitWaiters[number] = done
-        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in
+        scope.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in
             self?.commitWaiters.removeValue(forKey: number)?(false)
         }
         notifyIfListCommitted()

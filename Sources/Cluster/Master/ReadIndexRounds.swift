@@ -1,6 +1,7 @@
 package import ClusterModel
 import Consensus
 package import EventLoop
+package import NodeCore
 
 /// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read
 /// arrived. Concurrent reads share one heartbeat.
@@ -16,13 +17,14 @@ package import EventLoop
     private static let timedRoundsMax: UInt64 = 256
 
     private let loop: EventLoop
+    private let scope: RoleScope
     private let timeoutMs: @LoopActor () -> Int
     private var isHeartbeatScheduled = false
     private var waiters = ReadIndex<Waiter>()
     /// The number of the last heartbeat sent.
     package var currentRound: UInt64 { waiters.lastHeartbeatNumber }
     private var beganMs: [UInt64: Int] = [:]
-    private var timeoutTimer: TimerID?
+    private var timeoutTimer: RoleScope.Timer?
     /// Sends every slave a heartbeat with the next round number.
     var sendHeartbeat: (@LoopActor () -> Void)?
     /// Returns the position acknowledged so far.
@@ -30,8 +32,9 @@ package import EventLoop
     /// Returns the newest heartbeat that a majority, including this node, has responded to.
     package var newestConfirmedRound: @LoopActor () -> UInt64 = { .max }
 
-    package init(_ loop: EventLoop, timeoutMs: @escaping @LoopActor () -> Int) {
+    package init(_ loop: EventLoop, _ scope: RoleScope, timeoutMs: @escaping @LoopActor () -> Int) {
         self.loop = loop
+        self.scope = scope
         self.timeoutMs = timeoutMs
     }
 
@@ -64,6 +67,8 @@ package import EventLoop
         isHeartbeatScheduled = false
         sendHeartbeat?()
         completeConfirmedReads()
+        // No timer would end a read that has arrived after the role's end.
+        if scope.hasEnded { close() }
     }
 
     /// Completes the confirmed reads. Call when a slave has responded to a heartbeat.
@@ -87,7 +92,7 @@ package import EventLoop
     }
 
     private func scheduleTimeoutCheck() {
-        timeoutTimer = loop.after(milliseconds: 100) { [weak self] in
+        timeoutTimer = scope.after(milliseconds: 100) { [weak self] in
             guard let self else { return }
             self.timeoutTimer = nil
             let now = EventLoop.nowMs()

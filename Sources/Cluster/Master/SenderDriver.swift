@@ -220,6 +220,7 @@ import SystemIO
         lastAck.received = position
         let feed = SlaveFeed(
             context,
+            master.scope,
             master.fanout,
             flowControl,
             after: position,

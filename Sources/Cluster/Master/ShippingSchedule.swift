@@ -1,6 +1,7 @@
 import ClusterModel
 import Consensus
 import EventLoop
+import NodeCore
 import Replication
 
 /// A slave's link, as far as it carries the commit position.
@@ -19,16 +20,18 @@ import Replication
     var commitListeners: @LoopActor () -> [any CommitListener] = { [] }
 
     private let loop: EventLoop
-    private var timer: TimerID?
+    private let scope: RoleScope
+    private var timer: RoleScope.Timer?
 
     private weak var fanout: BinlogFanout?
     private var commitLimit: CommitLimit?
-    private lazy var broadcaster = CommitIndexBroadcaster(loop) { [weak self] in
+    private lazy var broadcaster = CommitIndexBroadcaster(loop, scope) { [weak self] in
         self?.broadcastCommitLimit(mayDefer: true)
     }
 
-    init(_ loop: EventLoop, _ fanout: BinlogFanout) {
+    init(_ loop: EventLoop, _ scope: RoleScope, _ fanout: BinlogFanout) {
         self.loop = loop
+        self.scope = scope
         self.fanout = fanout
         fanout.defersFrame = { [weak self] in self?.defersFrame(bytes: $0, endingAt: $1) ?? false }
     }
@@ -58,11 +61,11 @@ import Replication
 
     private func scheduleBatch() {
         guard timer == nil else { return }
-        timer = loop.after(milliseconds: pacer.batchMs) { [weak self] in self?.flush() }
+        timer = scope.after(milliseconds: pacer.batchMs) { [weak self] in self?.flush() }
     }
 
     private func flush() {
-        loop.cancel(timer.take())
+        scope.cancel(timer.take())
         pacer.batchSent(nowMs: EventLoop.nowMs())
         broadcastCommitLimit(mayDefer: false)
         fanout?.sendDeferredBatches()

@@ -13,6 +13,7 @@ package import ReplicationLog
 /// A slow slave pauses only its own reader. Its backlog stays in the master's files.
 @LoopActor package final class SlaveFeed {
     private let context: NodeContext
+    private let scope: RoleScope
     private let fanout: BinlogFanout
     private let flowControl: LogFlowControl
     private let serverID: UInt32
@@ -41,6 +42,7 @@ package import ReplicationLog
     ///   - journal: the source of the log until `journalCompleted()`, or nil if the log is in the binlog.
     package init(
         _ context: NodeContext,
+        _ scope: RoleScope,
         _ fanout: BinlogFanout,
         _ flow: LogFlowControl,
         after position: Position,
@@ -48,6 +50,7 @@ package import ReplicationLog
         journal: Journal?
     ) {
         self.context = context
+        self.scope = scope
         self.fanout = fanout
         self.flowControl = flow
         self.serverID = serverID
@@ -102,7 +105,7 @@ package import ReplicationLog
         if let journalStream {
             guard journalStream.isAtEnd else {
                 // The journal's last read is still running on another queue, so check again shortly.
-                context.loop.after(milliseconds: 5) { [weak self] in self?.leaveJournalAtEnd() }
+                scope.after(milliseconds: 5) { [weak self] in self?.leaveJournalAtEnd() }
                 return
             }
             journalStream.close()

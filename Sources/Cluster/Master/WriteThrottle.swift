@@ -20,15 +20,18 @@ import Telemetry
     var electableSlaves: @LoopActor () -> [NodeID: Position] = { [:] }
 
     private let context: NodeContext
+    private let scope: RoleScope
     private var controller = ApplyLagController()
-    private var timer: TimerID?
     private var last: (committed: UInt64, admitted: Int, atMs: Int, isUnchanged: Bool) = (0, 0, 0, true)
     /// Moving sums while the quota applies.
     private var recent: (commits: Double, admissions: Double) = (0, 0)
     /// Each electable slave's applied position, and the last time at which it advanced or had nothing to apply.
     private var progress: [NodeID: (applied: Position, atMs: Int)] = [:]
 
-    init(_ context: NodeContext) { self.context = context }
+    init(_ context: NodeContext, _ scope: RoleScope) {
+        self.context = context
+        self.scope = scope
+    }
 
     /// The commits per second that are allowed, or 0 if they are not limited.
     package var quota: Int { controller.quota.map { Int($0.commitsPerSecond) } ?? 0 }
@@ -37,17 +40,14 @@ import Telemetry
         let isIdle =
             controller.quota == nil && progress.values.allSatisfy { $0.applied.sequence >= last.committed }
             && last.isUnchanged
-        timer = context.loop.after(milliseconds: isIdle ? Self.idleIntervalMs : ApplyLagController.intervalMs) {
+        scope.after(milliseconds: isIdle ? Self.idleIntervalMs : ApplyLagController.intervalMs) {
             [weak self] in
             self?.update()
             self?.start()
         }
     }
 
-    func stop() {
-        context.loop.cancel(timer.take())
-        context.writeGate.limit(toPerSecond: nil)
-    }
+    func liftLimit() { context.writeGate.limit(toPerSecond: nil) }
 
     private func update() {
         let nowMs = EventLoop.nowMs()

@@ -2,6 +2,7 @@ import ClusterModel
 import EventLoop
 import LocalDatabase
 import MariaDBConnector
+import NodeCore
 import NodeLogging
 import Replication
 import SlaveMachine
@@ -18,10 +19,10 @@ import SlaveMachine
     private static let checkIntervalMs = 1000
     private static let retryIntervalMs = 2000
 
-    private let loop: EventLoop
+    private let scope: RoleScope
     private let database: LocalDatabase
     private let log: NodeLog
-    private var checkTimer: TimerID?
+    private var checkTimer: RoleScope.Timer?
     package private(set) var state = State.stopped
     private var applyMonitor = ApplyMonitor()
     /// Called after each check with the reason the database is not applying, or nil if it is.
@@ -53,8 +54,8 @@ import SlaveMachine
         1517, 1537, 1539, 1826, 4091, 4092,
     ]
 
-    package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
-        self.loop = loop
+    package init(_ scope: RoleScope, _ database: LocalDatabase, _ log: NodeLog) {
+        self.scope = scope
         self.database = database
         appliedPosition = database.appliedPosition
         self.log = log
@@ -112,7 +113,7 @@ import SlaveMachine
         isDatabaseUp = false
         state = .stopped
         memoryErrorSkipper.stopSkipping()
-        loop.cancel(checkTimer)
+        scope.cancel(checkTimer)
     }
 
     /// Stops the replica threads until `resume`. With `aborts`, the current transaction is rolled back at once.
@@ -133,8 +134,8 @@ import SlaveMachine
     }
 
     private func scheduleThreadCheck(_ milliseconds: Int = Applier.checkIntervalMs) {
-        loop.cancel(checkTimer)
-        checkTimer = loop.after(milliseconds: milliseconds) { [weak self] in self?.checkReplicaThreads() }
+        scope.cancel(checkTimer)
+        checkTimer = scope.after(milliseconds: milliseconds) { [weak self] in self?.checkReplicaThreads() }
     }
 
     private func checkReplicaThreads() {

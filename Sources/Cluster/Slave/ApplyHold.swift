@@ -1,6 +1,7 @@
 import ClusterModel
 import ConsistencyCheck
 package import EventLoop
+import NodeCore
 import ReplicationLog
 
 /// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog
@@ -8,14 +9,14 @@ import ReplicationLog
 ///
 /// The slave keeps receiving and acknowledging, so the master's commits are not delayed. The cap expires automatically.
 @LoopActor package final class ApplyHold: ApplyPause {
-    private let loop: EventLoop
+    private let scope: RoleScope
     private let window: ApplyWindow
     private let journal: Journal
-    private var expiryTimer: TimerID?
+    private var expiryTimer: RoleScope.Timer?
     private var beganMs = 0
 
-    init(_ loop: EventLoop, _ window: ApplyWindow, _ journal: Journal) {
-        self.loop = loop
+    init(_ scope: RoleScope, _ window: ApplyWindow, _ journal: Journal) {
+        self.scope = scope
         self.window = window
         self.journal = journal
     }
@@ -42,13 +43,13 @@ import ReplicationLog
     }
 
     private func setSequenceCap(at sequence: UInt64, _ milliseconds: Int) {
-        loop.cancel(expiryTimer)
+        scope.cancel(expiryTimer)
         window.hold(at: sequence, by: .verification)
-        expiryTimer = loop.after(milliseconds: milliseconds) { [weak self] in self?.end() }
+        expiryTimer = scope.after(milliseconds: milliseconds) { [weak self] in self?.end() }
     }
 
     package func end() {
-        loop.cancel(expiryTimer)
+        scope.cancel(expiryTimer)
         expiryTimer = nil
         if isPaused { window.hold(at: nil, by: .verification) }
     }

@@ -2,6 +2,7 @@ import BinlogFormat
 import ClusterModel
 import EventLoop
 import LocalDatabase
+import NodeCore
 import Replication
 import ReplicationLog
 
@@ -19,18 +20,18 @@ import ReplicationLog
     /// Called when more may be sent.
     var onOpened: @LoopActor () -> Void = {}
 
-    private let loop: EventLoop
+    private let scope: RoleScope
     private let journal: Journal
     private let appliedPosition: AppliedPosition
     private var holds: [Holder: UInt64] = [:]
     private var pacer = ApplyPacer()
-    private var gatherTimer: TimerID?
+    private var gatherTimer: RoleScope.Timer?
     private var newestSegmentNumber: UInt32?
     /// The limits that no planner has received yet.
     private var newRowLimits: [TableMap.Name: Int] = [:]
 
-    init(_ loop: EventLoop, _ journal: Journal, _ appliedPosition: AppliedPosition) {
-        self.loop = loop
+    init(_ scope: RoleScope, _ journal: Journal, _ appliedPosition: AppliedPosition) {
+        self.scope = scope
         self.journal = journal
         self.appliedPosition = appliedPosition
     }
@@ -75,7 +76,7 @@ import ReplicationLog
         if let delayMs = pacer.update(limit: limit, applied: applied, isUrgent: isUrgent, nowMs: EventLoop.nowMs()),
             gatherTimer == nil
         {
-            gatherTimer = loop.after(milliseconds: delayMs) { [weak self] in
+            gatherTimer = scope.after(milliseconds: delayMs) { [weak self] in
                 self?.gatherTimer = nil
                 self?.update()
             }

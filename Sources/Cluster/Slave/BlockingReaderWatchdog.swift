@@ -17,23 +17,27 @@ import Telemetry
     var hasWork: @LoopActor () -> Bool = { false }
 
     private let context: NodeContext
-    private var timer: TimerID?
+    private let scope: RoleScope
+    private var timer: RoleScope.Timer?
     private var isChecking: Bool = false
     private var lastApplied = Position.start
     private var blockedSinceMs: Int?
 
-    init(_ context: NodeContext) { self.context = context }
+    init(_ context: NodeContext, _ scope: RoleScope) {
+        self.context = context
+        self.scope = scope
+    }
 
     func start() {
-        context.loop.cancel(timer)
-        timer = context.loop.after(milliseconds: isTakingOver ? Self.takeoverIntervalMs : Self.intervalMs) {
+        scope.cancel(timer)
+        timer = scope.after(milliseconds: isTakingOver ? Self.takeoverIntervalMs : Self.intervalMs) {
             [weak self] in
             self?.start()
             self?.check()
         }
     }
 
-    func stop() { context.loop.cancel(timer.take()) }
+    func stop() { scope.cancel(timer.take()) }
 
     private func check() {
         let applied = context.appliedPosition.value

@@ -26,6 +26,7 @@ import Replication
 
     let indexes: TemporaryIndexes
     private let context: NodeContext
+    private let scope: RoleScope
     private let window: ApplyWindow
     private let applier: Applier
     private var current: BulkChange?
@@ -33,11 +34,12 @@ import Replication
     private var generation: Int = 0
     private var wait: AppliedPosition.WaitHandle?
 
-    init(_ context: NodeContext, _ window: ApplyWindow, _ applier: Applier) {
+    init(_ context: NodeContext, _ scope: RoleScope, _ window: ApplyWindow, _ applier: Applier) {
         self.context = context
+        self.scope = scope
         self.window = window
         self.applier = applier
-        indexes = TemporaryIndexes(context, window)
+        indexes = TemporaryIndexes(context, scope, window)
     }
 
     /// Whether a trial is in progress, or an index may exist.
@@ -171,7 +173,7 @@ import Replication
 
     private func retry(_ body: @escaping @LoopActor () -> Void) {
         let next = step { (_: Void) in body() }
-        context.loop.after(milliseconds: Self.retryMs) { next(()) }
+        scope.after(milliseconds: Self.retryMs) { next(()) }
     }
 
     private func awaitApplied(_ sequence: UInt64, _ done: @escaping @LoopActor () -> Void) {

@@ -32,9 +32,8 @@ import SystemIO
     /// The delay before a warning is logged about a connection attempt that has not completed.
     private static let slowConnectWarningMs = 1500
 
-    private enum Phase { case waiting, begun, stopped }
-
     private let context: NodeContext
+    private let scope: RoleScope
     private unowned let delegate: any SlaveDelegate
     private unowned let follower: any Follower
     /// The leader's current or last known address, or nil if none is known yet.
@@ -43,15 +42,15 @@ import SystemIO
     package private(set) var leader: NodeID?
     /// The leader's epoch.
     package private(set) var epoch = Epoch.first
-    private var phase = Phase.waiting
+    private var hasBegun: Bool = false
     private var dialer: Dialer?
     /// The current connection. Its identity distinguishes this link from earlier ones.
     package private(set) var channel: Channel?
     private var machine: ReceiverMachine?
     private var frameReader = FrameReader()
     private var backoff: Backoff = Backoff(initialMs: 100, maxMs: 2000)
-    private var reconnectTimer: TimerID?
-    private var slowConnectTimer: TimerID?
+    private var reconnectTimer: RoleScope.Timer?
+    private var slowConnectTimer: RoleScope.Timer?
     /// The reason for the last refusal, or nil if log events have been accepted since.
     private var lastRefusal: String?
     /// The link's state. The follower sets a failure state when it cannot process the stream, which lasts until a link
@@ -71,8 +70,9 @@ import SystemIO
     /// The bytes received over the current link.
     package private(set) var receivedBytes = 0
 
-    package init(_ host: any SlaveDelegate, for follower: any Follower) {
+    init(_ host: any SlaveDelegate, _ scope: RoleScope, for follower: any Follower) {
         context = host.context
+        self.scope = scope
         self.delegate = host
         self.follower = follower
     }
@@ -95,8 +95,8 @@ import SystemIO
 
     /// Starts connecting to the leader.
     package func begin() {
-        guard phase == .waiting else { return }
-        phase = .begun
+        guard !hasBegun else { return }
+        hasBegun = true
         connectToLeader()
     }
 
@@ -104,7 +104,7 @@ import SystemIO
     package func follow(_ new: NodeAddress, _ id: NodeID? = nil) {
         let isAtIt = leader.map { $0 == id } ?? (new == leaderAddress)
         leaderAddress = new
-        guard phase == .begun else { return }
+        guard hasBegun, !scope.hasEnded else { return }
         if channel != nil || dialer != nil {
             if isAtIt { return }
             disconnect("the master has changed")
@@ -123,13 +123,13 @@ import SystemIO
     }
 
     private func connectToLeader() {
-        context.loop.cancel(reconnectTimer)
+        scope.cancel(reconnectTimer)
         reconnectTimer = nil
-        guard phase == .begun, let leaderAddress else { return }
+        guard hasBegun, !scope.hasEnded, let leaderAddress else { return }
         dialer?.cancel()
-        context.loop.cancel(slowConnectTimer)
-        slowConnectTimer = context.loop.after(milliseconds: Self.slowConnectWarningMs) { [weak self] in
-            guard let self, self.phase == .begun, !self.isJoined else { return }
+        scope.cancel(slowConnectTimer)
+        slowConnectTimer = scope.after(milliseconds: Self.slowConnectWarningMs) { [weak self] in
+            guard let self, !self.isJoined else { return }
             self.context.log.warning("no answer yet from the master", ["master": "\(leaderAddress)"])
         }
         dialer = Dialer(
@@ -191,9 +191,9 @@ import SystemIO
     package func dropAndReconnect(_ why: String) {
         let before = state
         let gone = leader
-        context.loop.cancel(slowConnectTimer)
+        scope.cancel(slowConnectTimer)
         disconnect(why)
-        guard phase != .stopped else { return }
+        guard !scope.hasEnded else { return }
         context.log.warning(
             before == .receiving ? "link to the master lost" : "no link to the master; trying again",
             ["why": why]
@@ -209,8 +209,8 @@ import SystemIO
     }
 
     private func scheduleReconnect() {
-        context.loop.cancel(reconnectTimer)
-        reconnectTimer = context.loop.after(milliseconds: backoff.next()) { [weak self] in self?.connectToLeader() }
+        scope.cancel(reconnectTimer)
+        reconnectTimer = scope.after(milliseconds: backoff.next()) { [weak self] in self?.connectToLeader() }
     }
 
     /// Replaces the current link with a new one, to switch between receiving the log and receiving only heartbeats.
@@ -426,11 +426,9 @@ import SystemIO
         }
     }
 
-    package func stop() {
-        phase = .stopped
-        context.loop.cancel(slowConnectTimer)
+    /// Call this once the scope has ended, so that the link is not opened again.
+    func stop() {
         dialer?.cancel()
-        context.loop.cancel(reconnectTimer)
         let channel = self.channel
         self.channel = nil
         channel?.replaceHandler(to: ClosingHandler())

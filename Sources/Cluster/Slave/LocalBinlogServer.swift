@@ -6,6 +6,7 @@ package import EventLoop
 package import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
+import NodeCore
 import NodeLogging
 import Replication
 import ReplicationLog
@@ -29,6 +30,7 @@ import SchemaCatalog
     private static let authTimeoutMs = 1000
 
     fileprivate let loop: EventLoop
+    fileprivate let scope: RoleScope
     fileprivate let log: NodeLog
     fileprivate let journal: Journal
     package let login: Login
@@ -55,10 +57,17 @@ import SchemaCatalog
 
     /// - Parameter isOutlived: whether the database keeps running if this process is killed. It would then replicate
     ///   from any process that binds the port, so a privileged port is preferred.
-    init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, _ window: ApplyWindow, isOutlived: Bool = false) throws
-    {
+    init(
+        _ loop: EventLoop,
+        _ scope: RoleScope,
+        _ log: NodeLog,
+        _ journal: Journal,
+        _ window: ApplyWindow,
+        isOutlived: Bool = false
+    ) throws {
         self.window = window
         self.loop = loop
+        self.scope = scope
         self.log = log
         self.journal = journal
         preAuthLimiter = PreAuthConnectionLimiter(loop, milliseconds: Self.authTimeoutMs)
@@ -175,7 +184,7 @@ import SchemaCatalog
 
     package func begin() {
         perform(session.started())
-        server.loop.after(milliseconds: Self.dumpRequestTimeoutMs) { [weak self] in
+        server.scope.after(milliseconds: Self.dumpRequestTimeoutMs) { [weak self] in
             guard let self, self.reader == nil else { return }
             self.channel.close()
         }
@@ -257,7 +266,7 @@ import SchemaCatalog
         guard reader.hasUnreadData(in: index, upTo: limit) else {
             if let check = reader.shapeCheck { server.onShapeCheck?(check) }
             if let change = reader.unapprovedChange {
-                server.loop.after(milliseconds: 0) { [server] in server.report(change) }
+                server.scope.after(milliseconds: 0) { [server] in server.report(change) }
             }
             return
         }
@@ -297,7 +306,7 @@ import SchemaCatalog
 
     private func scheduleHeartbeat() {
         guard heartbeatIntervalMs > 0 else { return }
-        server.loop.after(milliseconds: heartbeatIntervalMs) { [weak self] in self?.sendHeartbeatIfIdle() }
+        server.scope.after(milliseconds: heartbeatIntervalMs) { [weak self] in self?.sendHeartbeatIfIdle() }
     }
 
     private func sendHeartbeatIfIdle() {

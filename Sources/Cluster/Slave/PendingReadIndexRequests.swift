@@ -1,5 +1,5 @@
 package import ClusterModel
-package import EventLoop
+import EventLoop
 import NodeConfig
 import NodeCore
 import Replication
@@ -13,7 +13,7 @@ package struct PendingReadIndexRequests {
     private var requests: [UInt64: (dueMs: Int, done: Completion)] = [:]
     private var lastRequestNumber: UInt64 = 0
     /// Runs only while requests are waiting.
-    package var expiryTimer: TimerID?
+    var expiryTimer: RoleScope.Timer?
 
     package var isFull: Bool { requests.count >= Self.requestsMax }
     package var isEmpty: Bool { requests.isEmpty }
@@ -42,7 +42,9 @@ extension ReceiverDriver {
     /// Sends a read-index request to the master. `done` is called within `replication.ackTimeoutMs`, even if the link
     /// fails.
     package func requestReadIndex(_ done: @escaping PendingReadIndexRequests.Completion) {
-        guard link.isReceiving, !pendingReads.isFull else { return done(.failure(masterUnreachableError)) }
+        guard !scope.hasEnded, link.isReceiving, !pendingReads.isFull else {
+            return done(.failure(masterUnreachableError))
+        }
         link.requestReadIndex(
             pendingReads.add(dueMs: EventLoop.nowMs() + context.settings.replication.ackTimeoutMs, done)
         )
@@ -57,7 +59,7 @@ extension ReceiverDriver {
     /// Expires unanswered requests, because the link may be slow or broken.
     private func scheduleExpiry() {
         guard pendingReads.expiryTimer == nil, !pendingReads.isEmpty else { return }
-        pendingReads.expiryTimer = context.loop.after(milliseconds: Self.expiryCheckMs) { [weak self] in
+        pendingReads.expiryTimer = scope.after(milliseconds: Self.expiryCheckMs) { [weak self] in
             guard let self else { return }
             self.pendingReads.expiryTimer = nil
             for done in self.pendingReads.remove(dueBy: EventLoop.nowMs()) {

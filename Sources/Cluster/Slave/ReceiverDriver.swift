@@ -18,8 +18,9 @@ import Telemetry
     private static let pendingBytesMax = 8 << 20
 
     private unowned let slave: SlaveRole
+    let scope: RoleScope
     private let journal: Journal
-    package private(set) lazy var link = LeaderLink(delegate, for: self)
+    package private(set) lazy var link = LeaderLink(delegate, scope, for: self)
     package var pendingReads = PendingReadIndexRequests()
     /// Whether a snapshot is being taken. The link then carries only heartbeats and progress reports.
     private var isSuspended = false
@@ -28,6 +29,7 @@ import Telemetry
 
     package init(_ slave: SlaveRole, _ journal: Journal) {
         self.slave = slave
+        scope = slave.scope
         self.journal = journal
     }
 
@@ -243,5 +245,6 @@ import Telemetry
         link.stop()
         // Drop any partly received transaction, so that the journal's next writer does not append in the middle of it.
         journal.add(.dropOpenGroup)
+        failPendingReads()
     }
 }

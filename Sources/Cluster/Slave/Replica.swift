@@ -29,6 +29,8 @@ import Telemetry
 
     private weak var owner: (any ReplicaOwner)?
     private unowned let snapshotServer: SnapshotServer
+    /// The timers of the replica's parts outlast a role, and end with `close`.
+    private let scope: RoleScope
     private let binlogServer: LocalBinlogServer
     private let window: ApplyWindow
     private let binlog: SlaveBinlog
@@ -50,20 +52,22 @@ import Telemetry
         self.snapshotServer = snapshots
         self.journal = journal
         machine = ReplicaMachine(awaitsSnapshot: awaitsSnapshot)
-        window = ApplyWindow(context.loop, journal, context.appliedPosition)
+        scope = RoleScope(context.loop)
+        window = ApplyWindow(scope, journal, context.appliedPosition)
         binlogServer = try LocalBinlogServer(
             context.loop,
+            scope,
             context.log,
             journal,
             window,
             isOutlived: context.settings.database.mode == .external
         )
-        applier = Applier(context.loop, context.database, context.log)
-        applyHold = ApplyHold(context.loop, window, journal)
-        binlog = SlaveBinlog(context, journal, window, applier)
-        bulkChanges = BulkChangeApplier(context, window, applier)
+        applier = Applier(scope, context.database, context.log)
+        applyHold = ApplyHold(scope, window, journal)
+        binlog = SlaveBinlog(context, scope, journal, window, applier)
+        bulkChanges = BulkChangeApplier(context, scope, window, applier)
         shapes = ShapeChecker(context, window)
-        readerWatchdog = BlockingReaderWatchdog(context)
+        readerWatchdog = BlockingReaderWatchdog(context, scope)
         positionPoll = PositionPoll(
             context.database,
             as: .slave,
@@ -480,10 +484,13 @@ import Telemetry
     }
 
     package func close() {
+        scope.end(self)
         databaseRun += 1
         machine.close()
         stopApplying()
         binlogServer.close()
+        applyHold.end()
+        binlog.failWaiters()
         journal.onGrew = nil
         journal.onBecameDurable = nil
         journal.onCapacityFreed = nil

@@ -26,13 +26,15 @@ import SystemIO
     var onForeignWrite: @LoopActor (String) -> Void = { _ in }
 
     private let context: NodeContext
+    private let scope: RoleScope
     private let journal: Journal
     private let window: ApplyWindow
     private let applier: Applier
     private var waiters: [Completion] = []
 
-    init(_ context: NodeContext, _ journal: Journal, _ window: ApplyWindow, _ applier: Applier) {
+    init(_ context: NodeContext, _ scope: RoleScope, _ journal: Journal, _ window: ApplyWindow, _ applier: Applier) {
         self.context = context
+        self.scope = scope
         self.journal = journal
         self.window = window
         self.applier = applier
@@ -74,14 +76,17 @@ import SystemIO
     }
 
     private func awaitDrained(_ sequence: UInt64, deadlineMs: Int) {
-        guard applier.state != .stopped else { return finish(.failure("its database is not applying the log")) }
+        guard applier.state != .stopped, !scope.hasEnded else { return failWaiters() }
         let isDrained = !isPartial || applier.state != .running || context.appliedPosition.value.sequence >= sequence
         if isDrained, !isApplyingBulkChange() { return isPartial ? stopAndRestart() : finish(.succeeded) }
         guard EventLoop.nowMs() < deadlineMs else {
             return finish(.failure("its database is busy with a long transaction, or waits for a lock"))
         }
-        context.loop.after(milliseconds: Self.drainCheckMs) { [self] in awaitDrained(sequence, deadlineMs: deadlineMs) }
+        scope.after(milliseconds: Self.drainCheckMs) { [self] in awaitDrained(sequence, deadlineMs: deadlineMs) }
     }
+
+    /// Call this when the scope has ended, because no timer answers the waiters any more.
+    func failWaiters() { finish(.failure("its database is not applying the log")) }
 
     private func stopAndRestart() {
         applier.suspend { [self] result in

@@ -19,6 +19,7 @@ import Telemetry
     private static let lockTimeoutErrorNumber: UInt32 = 1205
 
     private let context: NodeContext
+    private let scope: RoleScope
     private let window: ApplyWindow
     /// The tables that may have an index. The file at `listPath` has at least these.
     private var names: [TableMap.Name] = [] {
@@ -29,12 +30,13 @@ import Telemetry
     }
     /// Called once no index is left. While it is set, a drop waits for its lock.
     private var onAllDropped: (@LoopActor (Bool) -> Void)?
-    private var timer: TimerID?
+    private var timer: RoleScope.Timer?
     /// Increases whenever the steps in progress become obsolete.
     private var generation: Int = 0
 
-    init(_ context: NodeContext, _ window: ApplyWindow) {
+    init(_ context: NodeContext, _ scope: RoleScope, _ window: ApplyWindow) {
         self.context = context
+        self.scope = scope
         self.window = window
     }
 
@@ -50,7 +52,7 @@ import Telemetry
 
     private func interrupt() {
         generation += 1
-        context.loop.cancel(timer.take())
+        scope.cancel(timer.take())
     }
 
     /// Takes over the indexes that a crash has left. Call this before the database applies anything.
@@ -127,7 +129,7 @@ import Telemetry
                 FileIO.removeIfPresent(listPath)
                 onAllDropped.take()?(true)
             } else {
-                timer = context.loop.after(milliseconds: Self.retryMs) { [self] in dropAll(waitSeconds: 0) }
+                timer = scope.after(milliseconds: Self.retryMs) { [self] in dropAll(waitSeconds: 0) }
             }
             done()
         }

@@ -15,11 +15,11 @@ import SystemIO
     private static let tickIntervalMs = 500
 
     private let context: NodeContext
+    private let scope: RoleScope
     private unowned let delegate: any SlaveDelegate
     /// An arbitrary value: a witness refuses every statement before its role is checked.
     package let statementRole = Role.slave
-    package private(set) lazy var link = LeaderLink(delegate, for: self)
-    private var tickTimer: TimerID?
+    package private(set) lazy var link = LeaderLink(delegate, scope, for: self)
     package let notReady: ReplyError? = nil
     package let writeRefusal: ReplyError? = nil
     package let stalenessMs: Int? = nil
@@ -27,6 +27,7 @@ import SystemIO
     /// - Parameter master: the first address to try.
     package init(_ host: any SlaveDelegate, master: NodeAddress?) {
         context = host.context
+        scope = RoleScope(context.loop)
         self.delegate = host
         if let master { link.follow(master) }
     }
@@ -37,15 +38,14 @@ import SystemIO
     }
 
     private func scheduleTick() {
-        tickTimer = context.loop.after(milliseconds: Self.tickIntervalMs) { [weak self] in
-            guard let self else { return }
-            self.link.tick()
-            self.scheduleTick()
+        scope.after(milliseconds: Self.tickIntervalMs) { [self] in
+            link.tick()
+            scheduleTick()
         }
     }
 
     package func stop() {
-        context.loop.cancel(tickTimer)
+        scope.end(self)
         link.stop()
     }
 

@@ -80,7 +80,7 @@ package import SlaveMachine
             }
         } catch {
             // Fail asynchronously, because the caller of `init` does not hold this object yet.
-            context.loop.after(milliseconds: 0) { [weak self] in self?.fail("\(error)") }
+            LoopActor.post { [weak self] in self?.fail("\(error)") }
         }
     }
 

@@ -2,6 +2,11 @@ package import EventLoop
 
 /// Owns the timers and the pending requests of one role. When the role ends, none of their callbacks runs any more.
 @LoopActor package final class RoleScope {
+    /// Identifies a timer within its scope.
+    package struct Timer: Sendable {
+        fileprivate let number: UInt64
+    }
+
     private let loop: EventLoop
     private var timers: [UInt64: TimerID] = [:]
     private var timerCount: UInt64 = 0
@@ -10,13 +15,22 @@ package import EventLoop
     package init(_ loop: EventLoop) { self.loop = loop }
 
     /// The action may retain the role, because `end` releases it.
-    package func after(milliseconds: Int, _ action: @escaping @LoopActor () -> Void) {
-        guard !hasEnded else { return }
+    ///
+    /// An action that answers a caller may never run, so the role must also answer when it stops.
+    @discardableResult
+    package func after(milliseconds: Int, _ action: @escaping @LoopActor () -> Void) -> Timer {
         timerCount += 1
-        timers[timerCount] = loop.after(milliseconds: milliseconds) { [self, timerCount] in
-            timers[timerCount] = nil
+        let timer: Timer = Timer(number: timerCount)
+        guard !hasEnded else { return timer }
+        timers[timer.number] = loop.after(milliseconds: milliseconds) { [self] in
+            timers[timer.number] = nil
             action()
         }
+        return timer
+    }
+
+    package func cancel(_ timer: Timer?) {
+        if let timer { loop.cancel(timers.removeValue(forKey: timer.number)) }
     }
 
     /// Returns the callback of a request. It does not retain `owner`, and does nothing once the role has ended.

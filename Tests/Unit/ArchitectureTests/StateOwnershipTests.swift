@@ -12,6 +12,13 @@ import Testing
         }
     }
 
+    @Test(arguments: ["Master", "Slave", "Snapshots"])
+    func `every timer of a role belongs to a RoleScope`(module: String) throws {
+        let files = try #require(Module.shipped.first { $0.name == module }).files
+        #expect(files.contains { $0.text.contains("scope.after(") })
+        #expect(files.filter { $0.text.contains("loop.after") }.map(\.path) == [])
+    }
+
     @Test func `only ChildProcess starts a process`() {
         let calls: Set<Substring> = ["ddb_spawn", "posix_spawn", "posix_spawnp", "fork", "vfork", "popen"]
         #expect(

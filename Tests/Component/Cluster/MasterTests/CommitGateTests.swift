@@ -43,6 +43,7 @@ import TextProtocol
     private struct Master {
         let server: TestServer
         let host: Host
+        let scope: RoleScope
         let fanout: BinlogFanout
         let gate: CommitGate
         let slaves: [NodeID]
@@ -58,15 +59,16 @@ import TextProtocol
             let slaves = try [2, 3].map { try #require(NodeID(rawValue: $0)) }
             let master = try await onLoop { _ in
                 let host = Host(made.context)
-                let fanout = BinlogFanout(made.context)
-                let gate = CommitGate(host, fanout, marker: nil)
+                let scope = RoleScope(made.context.loop)
+                let fanout = BinlogFanout(made.context, scope)
+                let gate = CommitGate(host, scope, fanout, marker: nil)
                 gate.configure(voters: Set(slaves + [made.context.id]), copies: 2)
-                return Master(server: server, host: host, fanout: fanout, gate: gate, slaves: slaves)
+                return Master(server: server, host: host, scope: scope, fanout: fanout, gate: gate, slaves: slaves)
             }
             let isServing = Held<Result<Void, ReplyError>?>(nil)
             try await onLoop { _ in
                 master.gate.databaseIsUp(binlog: position) {
-                    isServing.value = $0.map { .failure(ReplyError(.notReady, $0)) } ?? .success(())
+                    isServing.value = $0.mapError { ReplyError(.notReady, "\($0)") }
                 }
             }
             try await until("the database's set-up") { master.gate.isGatingCommits }
@@ -76,6 +78,7 @@ import TextProtocol
             try #require(isServing.value).get()
             try await body(master)
             try await onLoop { _ in
+                master.scope.end(master.gate)
                 master.gate.close()
                 master.fanout.close()
                 made.end()

@@ -1,6 +1,7 @@
 import ClusterModel
 import ComponentHarness
 import EventLoop
+import NodeCore
 import Replication
 import Testing
 
@@ -15,7 +16,7 @@ struct CommitmentNewsTests {
 
         nonisolated init() {}
 
-        func begin(_ loop: EventLoop) { news = CommitIndexBroadcaster(loop) { self.told += 1 } }
+        func begin(_ loop: EventLoop) { news = CommitIndexBroadcaster(loop, RoleScope(loop)) { self.told += 1 } }
         func all() { news?.commitLimitMoved(to: .all) }
 
         func commit(_ count: UInt64) {

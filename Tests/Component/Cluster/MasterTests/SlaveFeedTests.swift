@@ -18,7 +18,15 @@ import Testing
         init(_ context: NodeContext, _ fanout: BinlogFanout, _ descriptor: Int32, number: UInt32) {
             channel = Channel(context.loop, descriptor)
             flow = LogFlowControl(context, channel)
-            feed = SlaveFeed(context, fanout, flow, after: .start, serverID: number, journal: nil)
+            feed = SlaveFeed(
+                context,
+                RoleScope(context.loop),
+                fanout,
+                flow,
+                after: .start,
+                serverID: number,
+                journal: nil
+            )
             feed.onLogUnavailable = { [weak self] in self?.gone = $0 }
         }
 
@@ -79,7 +87,7 @@ import Testing
         try await withServer { server in
             try await server.sql("CREATE TABLE test.t (id INT PRIMARY KEY, a LONGBLOB)")
             let made = try await TestContext.make([1, 2, 3], on: server) { $0.replication.sendBufferBytes = 64 << 10 }
-            let fanout = try await onLoop { _ in BinlogFanout(made.context) }
+            let fanout = try await onLoop { BinlogFanout(made.context, RoleScope($0)) }
             let (fast, slow) = try await onLoop { _ in
                 let (fast, slow) = (
                     try connect(made.context, fanout, number: 2), try connect(made.context, fanout, number: 3)

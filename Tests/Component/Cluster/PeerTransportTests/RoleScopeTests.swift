@@ -22,4 +22,15 @@ struct RoleScopeTests {
         }
         #expect(result == [1, 0])
     }
+
+    @Test func `a cancelled timer does not fire, and the others do`() async throws {
+        let calls: Int = try await answer("the last timer fires") { loop, done in
+            let (scope, role) = (RoleScope(loop), Role())
+            let first = scope.after(milliseconds: 0) { role.calls += 1 }
+            scope.after(milliseconds: 0) { role.calls += 10 }
+            scope.cancel(first)
+            scope.after(milliseconds: 1) { done(role.calls) }
+        }
+        #expect(calls == 10)
+    }
 }

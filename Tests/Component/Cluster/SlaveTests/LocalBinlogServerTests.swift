@@ -6,6 +6,7 @@ import EventLoop
 import LocalDatabase
 import Logging
 import MariaDBConnector
+import NodeCore
 import NodeLogging
 import Replication
 import Testing
@@ -29,8 +30,9 @@ struct LocalBinlogServerTests {
                 // No test polls the replica's position, which would otherwise limit what is sent.
                 let applied = AppliedPosition()
                 applied.recordPolledPosition(to: Position(GTID(domain: 0, server: 1, sequence: 1 << 40)))
-                let window = ApplyWindow(loop, journal, applied)
-                let relay = try LocalBinlogServer(loop, NodeLog(level: .critical, json: false), journal, window)
+                let scope = RoleScope(loop)
+                let window = ApplyWindow(scope, journal, applied)
+                let relay = try LocalBinlogServer(loop, scope, NodeLog(level: .critical, json: false), journal, window)
                 window.sequenceLimit = .max
                 journal.onGrew = { window.update() }
                 // No test alters a table on the replica alone.
@@ -188,7 +190,7 @@ struct LocalBinlogServerTests {
             try await chain.replicate(from: relay)
             try await chain.catchUp()
             let journal = chain.journal
-            let hold = try await onLoop { ApplyHold($0, relay.window, journal) }
+            let hold = try await onLoop { ApplyHold(RoleScope($0), relay.window, journal) }
             let last = await hold.begin(milliseconds: 60_000)
             #expect(last == (try await chain.replica.position()).sequence)
             try await write(chain, 3)

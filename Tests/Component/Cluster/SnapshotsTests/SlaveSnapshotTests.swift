@@ -1,8 +1,9 @@
 import ClusterModel
 import ComponentHarness
 import EventLoop
+import NodeCore
 import Replication
-import ReplicationLog
+import SlaveMachine
 import Snapshots
 import Testing
 import TextProtocol
@@ -10,26 +11,28 @@ import TextProtocol
 /// A slave's way to a snapshot, where the other nodes can't be reached: nobody listens at their addresses.
 @Suite(.serialized) @LoopActor struct SlaveSnapshotTests {
     private final class Slave: SnapshotJoiner {
-        var isLogEndKnown = true
-        var writtenPosition = Position.start
-        var acknowledgedPosition = JournalMark.AcknowledgedLimit.upTo(.start)
+        let id: NodeID
         var knownNodes: [NodeStatus] = []
-        var hasRebuildTurn: Bool = true
+        var hasRebuildTurn = true
         var masterAddress: NodeAddress? { nil }
         private(set) var calls: [String] = []
 
-        func series(of node: NodeStatus) -> ServerSeries? { nil }
+        init(_ id: NodeID) { self.id = id }
+
+        var snapshotView: SnapshotView {
+            var view = SnapshotView(own: id, nowMs: EventLoop.nowMs())
+            view.nodes = knownNodes
+            view.isLogEndKnown = true
+            view.acknowledged = .start
+            view.hasTurn = hasRebuildTurn
+            return view
+        }
+
         func suspendLink() { calls.append("suspend") }
         func resumeLink() { calls.append("resume") }
-        func replaceDatabase(
-            _ work: @escaping @Sendable () throws -> Void,
-            done: @escaping @LoopActor @Sendable ((any Error)?) -> Void
-        ) {
-            calls.append("replace")
-        }
-        func reconnectDatabase(_ why: String) {}
-        func divergedDatabaseReplaced() {}
-        func snapshotReplaced() {}
+        func snapshotInstalled() { calls.append("installed") }
+        func divergedDataReplaced() {}
+        func rebuildEnded(_ rebuild: SnapshotMachine.Rebuild, isInUse: Bool) {}
     }
 
     private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, server: 2, sequence: sequence)) }
@@ -50,9 +53,9 @@ import TextProtocol
 
     private func withSnapshot(_ body: (SlaveSnapshot, Slave) async throws -> Void) async throws {
         let made = try await TestContext.make([1, 2, 3])
-        let slave = Slave()
+        let slave = Slave(try await onLoop { _ in made.context.id })
         slave.knownNodes = [try status(2, .master, at(90)), try status(3, .slave, at(90))]
-        let snapshot = try await onLoop { _ in SlaveSnapshot(made.context, for: slave) }
+        let snapshot = try await onLoop { SlaveSnapshot(made.context, RoleScope($0), for: slave) }
         try await body(snapshot, slave)
         try await onLoop { _ in snapshot.stop() }
     }
@@ -64,7 +67,10 @@ import TextProtocol
     @Test func `with nobody to give one it tries again, and its link rests meanwhile`() async throws {
         try await withSnapshot { snapshot, slave in
             try await onLoop { _ in snapshot.beginIfNeeded(facts(gone: "purged")) }
-            #expect(snapshot.isInProgress && !snapshot.hasConsistentLog && slave.calls == ["suspend"])
+            #expect(
+                snapshot.isInProgress && !snapshot.machine.hasConsistentLog(isLogEndKnown: true)
+                    && slave.calls == ["suspend"]
+            )
             // The other slave was asked first, then the master.
             try await until("the pause") {
                 snapshot.progressDescription?.contains("trying again soon: the master, node 2") == true
@@ -76,11 +82,13 @@ import TextProtocol
     @Test func `a database that is replaced lets the log go on, and is left alone once it applies again`() async throws
     {
         try await withSnapshot { snapshot, slave in
-            let rebuild = SlaveSnapshot.Rebuild(floor: at(80), after: at(79))
-            #expect(try await onLoop { _ in snapshot.begin(rebuild, why: "it can't apply") })
-            #expect(snapshot.isInProgress && snapshot.hasConsistentLog && slave.calls == [])
-            #expect(try await onLoop { _ in !snapshot.begin(rebuild, why: "again") }, "one at a time")
-            try await onLoop { _ in snapshot.cancelAutomaticRebuild() }
+            let rebuild = SnapshotMachine.Rebuild(floor: at(80), after: at(79))
+            #expect(try await onLoop { _ in snapshot.begin(rebuild, reason: "it can't apply") })
+            #expect(
+                snapshot.isInProgress && snapshot.machine.hasConsistentLog(isLogEndKnown: true) && slave.calls == []
+            )
+            #expect(try await onLoop { _ in !snapshot.begin(rebuild, reason: "again") }, "one at a time")
+            try await onLoop { _ in snapshot.applyFailureCleared() }
             #expect(!snapshot.isInProgress && slave.calls == ["resume"])
         }
     }
@@ -90,19 +98,19 @@ import TextProtocol
             slave.hasRebuildTurn = false
             #expect(
                 try await onLoop { _ in
-                    snapshot.begin(SlaveSnapshot.Rebuild(floor: at(80), after: at(79)), why: "it can't apply")
+                    snapshot.begin(SnapshotMachine.Rebuild(floor: at(80), after: at(79)), reason: "it can't apply")
                 }
             )
             try await onLoop { _ in snapshot.tick() }
             #expect(
-                snapshot.rebuildRequest == .waiting
+                snapshot.machine.rebuildRequest == .waiting
                     && snapshot.progressDescription?.contains("waiting for its turn") == true
             )
             try await onLoop { _ in
                 snapshot.skipQueue()
                 snapshot.tick()
             }
-            #expect(snapshot.rebuildRequest != .waiting && snapshot.isInProgress)
+            #expect(snapshot.machine.rebuildRequest != .waiting && snapshot.isInProgress)
         }
     }
 
