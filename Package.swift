@@ -526,6 +526,7 @@ let testTargets: [Target] = [
     tests("Tests/Unit/Cluster/BackupMachineTests", ["BackupMachine", "ClusterModel"]),
     tests("Tests/Unit/Cluster/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
     tests("Tests/Unit/Cluster/GatewayMachineTests", ["ClusterModel", "GatewayMachine", "JSONCoding", "PeerProtocol"]),
+    tests("Tests/Unit/Cluster/SlaveMachineTests", ["ClusterModel", "Consensus", "Replication", "SlaveMachine"]),
     tests("Tests/Unit/Cluster/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
     tests("Tests/Unit/Control/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
     tests("Tests/Unit/Control/MaintenanceTests", ["AdminAPI", "ClusterModel", "Maintenance", "Telemetry"]),

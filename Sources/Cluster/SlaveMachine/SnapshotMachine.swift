@@ -343,7 +343,8 @@ package struct SnapshotMachine: Sendable {
         failureReason = reason
         earliestStartMs = nowMs + Self.delayAfterGivingUpMs
         becomeIdle()
-        return [.report(.abandoned(reason)), .resumeLink]
+        // The database can fail on an earlier process's snapshot while another one is being fetched.
+        return [.cancelFetch, .report(.abandoned(reason)), .resumeLink]
     }
 
     package mutating func stop() -> [Action] {

@@ -184,9 +184,5 @@ package import SlaveMachine
         perform(machine.fetchEnded(outcome, slave.snapshotView))
     }
 
-    private func giveUp(_ reason: String) {
-        // The database can fail on an earlier process's snapshot while another one is being fetched.
-        perform(.cancelFetch)
-        perform(machine.giveUp(reason, nowMs: EventLoop.nowMs()))
-    }
+    private func giveUp(_ reason: String) { perform(machine.giveUp(reason, nowMs: EventLoop.nowMs())) }
 }

@@ -76,18 +76,7 @@ struct SimulateCommand {
             if failed > 0, !keepsGoing { break }
             if showsProgress, (number + 1) % 1000 == 0 { report("\(number + 1) of \(seeds) seeds, \(failed) failed") }
         }
-        report(
-            """
-            \(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \
-            \(sum.reads) reads answered,
-            """
-                + """
-                 \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members, \
-                \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) \
-                logs handed over, \(sum.siteHandovers) handovers to the preferred site, \(sum.demotions) votes taken, \
-                \(sum.acksChanges) changes of acks
-                """
-        )
+        report("\(failed) failed; \(sum.summary)")
         return failed == 0
     }
 

@@ -74,6 +74,10 @@ package final class SimulatedCluster {
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)
             nodes[1].isManual = true
+            // An elected node donates no snapshot. So a voter that its log does not reach must wait for the last
+            // master.
+            weather.purgePercent = 0
+            weather.replaysMax = .max
         }
         if options.hasGateway { gateway = SimulatedGateway(self, host: random.number(in: 0..<3)) }
         put(.client, inUs: random.number(in: weather.clientGapUs))

@@ -46,6 +46,18 @@ package struct SimulationOutcome: Sendable {
 }
 
 extension SimulationOutcome {
+    /// The counts in words, which show what the runs have exercised.
+    package var summary: String {
+        """
+        \(events) events, \(elections) elections, \(acknowledged) writes and \(reads) reads answered, \(crashes) \
+        crashes, \(losses) losses on disk, \(configurations) lists of members, \(forcedSideWins) splits won and \
+        \(forcedSideLosses) lost by the forced side, \(relays) logs handed over, \(siteHandovers) handovers to the \
+        preferred site, \(demotions) votes taken, \(acksChanges) changes of acks, \(purges) purges, \(snapshots) \
+        snapshots installed and \(interruptedSnapshots) interrupted, \(suspensions) suspensions, \(reversions) \
+        reverted witnesses, \(gatewayMasters) masters of a gateway
+        """
+    }
+
     package mutating func add(_ other: SimulationOutcome) {
         events += other.events
         elections += other.elections

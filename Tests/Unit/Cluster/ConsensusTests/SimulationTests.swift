@@ -21,6 +21,7 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
                 && sum.configurationChanges > 0,
             "something happened at all"
         )
+        #expect(sum.purges > 0 && sum.snapshots > 0 && sum.suspensions > 0 && sum.gatewayMasters > 0)
     }
 
     private func runSeeds(_ scenario: Scenario, count: UInt64, steps: Int) -> SimulationOutcome {
@@ -47,6 +48,32 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
     @Test func `votes and the master move as the operator wishes, and commits need no slave without a vote`() {
         let sum = runSeeds(.sites, count: 200, steps: 2000)
         #expect(sum.siteHandovers > 20 && sum.demotions > 20 && sum.acksChanges > 20)
+    }
+
+    @Test func `slaves survive purged journals and interrupted snapshots, and a witness its reversion`() {
+        let sum = runSeeds(.membership, count: 200, steps: 4000)
+        #expect(sum.purges > 100 && sum.snapshots > 20 && sum.interruptedSnapshots > 20 && sum.reversions > 0)
+    }
+
+    private func readThroughGateway(suspendsMachines: Bool) -> [SimulationOutcome] {
+        (1...50).map { seed in
+            var options = SimulationOptions(seed: seed, steps: 4000, scenario: .gatewayReads)
+            options.suspendsMachines = suspendsMachines
+            return SimulatedCluster(options).run()
+        }
+    }
+
+    @Test func `a read through a gateway sees every acknowledged write`() {
+        let outcomes = readThroughGateway(suspendsMachines: false)
+        #expect(outcomes.allSatisfy { $0.violation == nil && $0.reads > 0 })
+    }
+
+    @Test func `a read through a gateway sees every acknowledged write after a suspension`() {
+        let violations = readThroughGateway(suspendsMachines: true).compactMap(\.violation)
+        #expect(violations.allSatisfy { $0.hasPrefix("the gateway, at") }, "only reads may fail")
+        withKnownIssue("a master that was suspended together with the gateway answers before it learns its fate") {
+            #expect(violations == [])
+        }
     }
 
     @Test func `a learner that is always one round trip behind gets its vote`() {
