@@ -51,20 +51,22 @@ package struct RestorePlan: Sendable {
 
     /// For a job of the master, whose own history is chosen if several have the target.
     package init(current: History, _ request: Request) throws(OperationFailure) {
-        // Histories reuse GTIDs, so a GTID from a live cluster means its own history.
-        let isTime: Bool = if case .time = request.target { true } else { false }
-        if request.history ?? current.id == current.id {
-            do throws(OperationFailure) {
-                try self.init(among: [current], request)
-                return
-            } catch {
-                guard request.history == nil else { throw error }
-                guard isTime else {
-                    throw Self.hint(atOtherHistories: request, beside: current).map(error.adding) ?? error
-                }
-            }
+        let requestedID: String = request.history ?? current.id
+        if requestedID == current.id, let plan = try Self.plan(inOwn: current, request) {
+            self = plan
+        } else {
+            try self.init(among: try History.all(in: current.repository, only: request.history), request)
         }
-        try self.init(among: try History.all(in: current.repository, only: request.history), request)
+    }
+
+    /// Returns nil if the target should be sought in the other histories.
+    private static func plan(inOwn current: History, _ request: Request) throws(OperationFailure) -> RestorePlan? {
+        do throws(OperationFailure) { return try RestorePlan(among: [current], request) } catch {
+            guard request.history == nil else { throw error }
+            if case .time = request.target { return nil }
+            // Histories reuse GTIDs, so a GTID from a live cluster means its own history.
+            throw hint(atOtherHistories: request, beside: current).map(error.adding) ?? error
+        }
     }
 
     private static func hint(atOtherHistories request: Request, beside current: History) -> String? {
@@ -79,89 +81,30 @@ package struct RestorePlan: Sendable {
     }
 
     private init(among histories: [History], _ request: Request) throws(OperationFailure) {
-        var candidates: [(history: History, bases: [History.Base])] = []
-        var windows: [String] = []
-        var latest: (time: Moment, id: String)?
-        for (history, bases) in zip(
-            histories,
-            try histories.concurrentMap { history throws(OperationFailure) in try history.bases() }
-        ) {
-            // A clock that was set back can make a history end before its own beginning.
-            let end: (time: Moment, id: String) = (
-                max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), history.id
-            )
-            latest = latest.flatMap { $0 > end ? $0 : nil } ?? end
-            guard let first = bases.first else { continue }
-            windows.append(
-                """
-                history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(history.endTime.text) \
-                (\(history.end))
-                """
-            )
-            var usable: [History.Base] = bases.filter {
-                request.base ?? $0.name == $0.name && Self.leads(from: $0, to: request.target, in: history)
-            }
-            // A base backup from a slow clock is later in the log than its time says.
-            if case .time = request.target { usable.sort { $0.time < $1.time } }
-            if !usable.isEmpty { candidates.append((history, usable)) }
-        }
-        if request.target == .latest, request.base == nil, let latest {
-            guard candidates.isEmpty || candidates.contains(where: { $0.history.id == latest.id }) else {
-                throw OperationFailure(
-                    """
-                    the latest history \(latest.id) has no base backup; choose an earlier one with --history: \
-                    \(windows.joined(separator: "; "))
-                    """
-                )
-            }
-            candidates.removeAll { !Self.mayBeLatest($0.history, beside: latest.id, in: histories) }
-        }
-        guard candidates.count == 1, let (history, bases) = candidates.first, let base = bases.last else {
-            let problem: String =
-                candidates.isEmpty
-                ? "the repository cannot restore that moment\(request.base.map { " from the base backup \($0)" } ?? "")"
-                : "several histories have that moment; choose one with --history"
-            let none: String = "it has no base backup\(request.history.map { " of history \($0)" } ?? "")"
-            throw OperationFailure("\(problem): " + (windows.isEmpty ? none : windows.joined(separator: "; ")))
-        }
-        self.history = history
-        self.base = base
+        let choice: BackupChoice = try BackupChoice(among: histories, request)
+        history = choice.history
+        base = choice.base
+        alternative = choice.alternative
         target = request.target
         skipped = Set(request.skipped).sorted { $0.sequence < $1.sequence }
         skippedTables = request.skippedTables
-        alternative = bases.dropLast().last
+        try requireSkippedAfterBase()
+    }
+
+    private func requireSkippedAfterBase() throws(OperationFailure) {
         guard let first = skipped.first, first.sequence <= base.position.sequence else { return }
         throw OperationFailure(
             "\(first) cannot be skipped, because the base backup \(base.name) at \(base.position) has its effect"
         )
     }
 
-    /// A restored copy of a cluster can run beside it and outlast it, so only the operator knows which one is meant. A
-    /// copy that has ended long before the original does not count.
-    private static func mayBeLatest(_ history: History, beside latestID: String, in histories: [History]) -> Bool {
-        guard history.id != latestID, let latest = histories.first(where: { $0.id == latestID }) else { return true }
-        return history.overlaps(latest)
-            && (history.id < latestID || latest.endTime.seconds - history.endTime.seconds < 3600)
-    }
-
     /// A history that has been silent since a later one began has been replaced by it.
     private static func indexOfAwaitedHistory(_ target: RestoreTarget, in histories: [History]) -> Int? {
-        guard case .time(let moment) = target, case let now = Moment.now.seconds, moment.seconds <= now + 2 else {
-            return nil
-        }
+        let now: Int = Moment.now.seconds
+        guard case .time(let moment) = target, moment.seconds <= now + 2 else { return nil }
         return histories.firstIndex { history in
             history.endTime < moment && now - history.endTime.seconds <= markSecondsMax
                 && !histories.contains { $0.id > history.id && $0.id > History.idPrefix(at: history.endTime) }
-        }
-    }
-
-    private static func leads(from base: History.Base, to target: RestoreTarget, in history: History) -> Bool {
-        switch target {
-        case .latest: true
-        case .time(let moment): base.time <= moment && moment <= history.endTime
-        case .through(let gtid):
-            base.position.gtid == gtid || base.position < Position(gtid) && Position(gtid) <= history.end
-        case .before(let gtid): base.position < Position(gtid) && Position(gtid) <= history.end
         }
     }
 
