@@ -85,8 +85,9 @@ package struct NodeProfile: Equatable, Sendable {
     }
 
     init(rows: [[String?]]) {
-        for row in rows {
-            guard row.count == 2, let name = row[0], let value = row[1] else { continue }
+        for row in rows.filter({ $0.count == 2 }).namedValues {
+            let name: String = row.name
+            guard let value = row.value else { continue }
             switch name {
             case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .oldestSupported
             case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
@@ -127,7 +128,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["site", isInPreferredSite ? "preferred" : nil], ["journal", hasJournalFiles ? "yes" : nil],
             ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
         ]
-        return fixed.filter { $0[1] != nil }
+        return fixed.filter { !$0.contains(nil) }
             + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
             + slaveSeries.sorted { $0.key < $1.key }.map { ["\(Self.slaveSeriesPrefix)\($0.key)", "\($0.value)"] }
     }

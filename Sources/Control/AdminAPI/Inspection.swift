@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The result of `.inspect`: facts about one node, as rows of name and value. A fact that the node could not determine
 /// is left out.
 package struct Inspection: Equatable, Sendable {
@@ -54,7 +56,9 @@ package struct Inspection: Equatable, Sendable {
 
     package init() {}
 
-    package init(rows: [[String?]]) { for row in rows where row.count == 2 { facts[row[0] ?? ""] = row[1] } }
+    package init(rows: [[String?]]) {
+        for fact in rows.filter({ $0.count == 2 }).namedValues { facts[fact.name] = fact.value }
+    }
 
     package var table: AdminTable {
         AdminTable(["name", "value"], facts.sorted { $0.key < $1.key }.map { [$0.key, $0.value] })

@@ -1,4 +1,5 @@
 import AdminAPI
+import ClusterModel
 import Console
 import JSONCoding
 import Maintenance
@@ -35,50 +36,43 @@ package struct ClusterReports {
 
     private func gatewayStatus(_ reply: CommandConnection.Reply) -> Int32 {
         let health: String = reply["health"] ?? ""
-        let rows: [[String?]] = reply.rows.filter { $0.count >= 2 }
+        let facts: [NamedValue] = reply.rows.namedValues
         terminal.result(
-            [health, ""] + StatusScreen.table(["NAME", "VALUE"], rows.filter { $0[0] != "health" }),
-            json: .object(rows.map { ($0[0] ?? "", $0[0] == "clients" ? JSON(inferredFrom: $0[1]) : .text($0[1])) })
+            [health, ""] + Self.table(facts.filter { $0.name != "health" }),
+            json: .object(
+                facts.map { ($0.name, $0.name == "clients" ? JSON(inferredFrom: $0.value) : .text($0.value)) }
+            )
         )
         return health.hasPrefix("All is well") ? 0 : reply["serving"] == "yes" ? 1 : 3
     }
 
     package func settings() throws(CommandFailure) {
         let cluster = try client.overview()
-        let rows = try client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows.filter { $0.count >= 2 }
+        let settings: [NamedValue] = try client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows
+            .namedValues
         terminal.result(
-            rows.isEmpty
-                ? ["The cluster has no settings. SET GLOBAL on any node adds one."]
-                : StatusScreen.table(["NAME", "VALUE"], rows),
-            json: .object([("settings", .object(rows.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }))])
+            settings.isEmpty ? ["The cluster has no settings. SET GLOBAL on any node adds one."] : Self.table(settings),
+            json: .object([("settings", .object(settings.map { ($0.name, JSON(inferredFrom: $0.value)) }))])
         )
     }
 
+    private static func table(_ values: [NamedValue]) -> [String] {
+        StatusScreen.table(["NAME", "VALUE"], values.map { [$0.name, $0.value] })
+    }
+
     package func history(limit: Int) throws(CommandFailure) {
-        let rows = Array(try client.request(".history").rows.filter { $0.count >= 5 }.suffix(limit))
-        let shown = rows.map { row -> [String?] in
-            let time = row[0] ?? ""
-            let summary = row[3] ?? ""
+        let events: [HistoryEvent] = try HistoryEvent.all(from: client).suffix(limit)
+        let shown: [[String?]] = events.map { event in
+            let time: String = event.time ?? ""
+            let summary: String = event.summary ?? ""
             return [
-                time.prefix(10) + " " + time.dropFirst(11).prefix(8), row[1],
+                time.prefix(10) + " " + time.dropFirst(11).prefix(8), event.node,
                 summary.prefix(1).uppercased() + summary.dropFirst(),
             ]
         }
         terminal.result(
             StatusScreen.table(["TIME (UTC)", "NODE", "EVENT"], shown),
-            json: .object([("events", Self.eventsJSON(rows))])
-        )
-    }
-
-    static func eventsJSON(_ rows: [[String?]]) -> JSON {
-        .list(
-            rows.filter { $0.count >= 5 }.map { row in
-                let details = (JSON.members(of: Array((row[4] ?? "").utf8)) ?? [:]).sorted { $0.key < $1.key }
-                return .object([
-                    ("time", .text(row[0])), ("node", JSON(inferredFrom: row[1])), ("event", .text(row[2])),
-                    ("summary", .text(row[3])), ("details", .object(details.map { ($0, JSON(inferredFrom: $1)) })),
-                ])
-            }
+            json: .object([("events", .list(events.map(\.json)))])
         )
     }
 }

@@ -1,4 +1,5 @@
 import AdminAPI
+import ClusterModel
 import Console
 import Glibc
 import JSONCoding
@@ -66,8 +67,7 @@ package struct Doctor {
     /// The bundle leaves out the database's log, which can quote rows.
     private func bundle(_ cluster: ClusterOverview, _ inspections: [Int: Inspection], findings: JSON) -> JSON {
         func object(_ rows: [[String?]]?) -> JSON {
-            rows.map { .object($0.filter { $0.count >= 2 }.map { ($0[0] ?? "", JSON(inferredFrom: $0[1])) }) }
-                ?? .text(nil)
+            rows.map { .object($0.namedValues.map { ($0.name, JSON(inferredFrom: $0.value)) }) } ?? .text(nil)
         }
         let nodes = inspections.sorted { $0.key < $1.key }.map { id, facts in
             JSON.object([
@@ -75,15 +75,15 @@ package struct Doctor {
                 ("facts", object(facts.table.rows)),
             ])
         }
-        let settings = (try? client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows)?.filter {
-            $0.count >= 2
-        }.map { row in
-            [row[0], row[1].map { Inspection.redacted($0, ofVariable: row[0] ?? "") }]
+        let stored: [NamedValue]? = try? client.run(.settings, on: cluster.master?.id ?? cluster.reportedBy).rows
+            .namedValues
+        let settings: [[String?]]? = stored?.map { setting in
+            [setting.name, setting.value.map { Inspection.redacted($0, ofVariable: setting.name) }]
         }
         return .object([
             ("created", .text(WallClock.iso8601Timestamp())), ("findings", findings), ("status", cluster.json),
             ("nodes", .list(nodes)), ("settings", object(settings)),
-            ("events", ClusterReports.eventsJSON((try? client.request(".history").rows) ?? [])),
+            ("events", .list(((try? HistoryEvent.all(from: client)) ?? []).map(\.json))),
         ])
     }
 

@@ -211,24 +211,20 @@ package struct OperationRunner {
     }
 
     private func rebuild(_ id: Int, _ cluster: ClusterOverview) throws(CommandFailure) {
-        func outcomes(_ rows: [[String?]]) -> [[String?]] {
-            rows.filter {
-                $0.count >= 4 && $0[1] == "\(id)" && [Self.snapshotInUseEvent, Self.noSnapshotEvent].contains($0[2])
+        func outcomes() throws(CommandFailure) -> [HistoryEvent] {
+            try HistoryEvent.all(from: client).filter {
+                $0.node == "\(id)" && [Self.snapshotInUseEvent, Self.noSnapshotEvent].contains($0.name)
             }
         }
         let total = client.snapshotBytes(of: cluster.master?.id)
-        let earlier = outcomes(try client.request(".history").rows)
+        let earlier: [HistoryEvent] = try outcomes()
         try client.run(.rebuild, on: id)
         var isInUse = false
         try client.wait(for: "the rebuild of node \(id)", seconds: timeoutSeconds, terminal) {
             () throws(CommandFailure) in
-            if !isInUse,
-                let outcome = outcomes((try? client.request(".history").rows) ?? []).last(where: {
-                    !earlier.contains($0)
-                })
-            {
-                guard outcome[2] == Self.snapshotInUseEvent else {
-                    throw CommandFailure("node \(id): \(outcome[3] ?? "")")
+            if !isInUse, let outcome = (try? outcomes())?.last(where: { !earlier.contains($0) }) {
+                guard outcome.name == Self.snapshotInUseEvent else {
+                    throw CommandFailure("node \(id): \(outcome.summary ?? "")")
                 }
                 isInUse = true
             }

@@ -1,4 +1,5 @@
 import AdminAPI
+import ClusterModel
 import Console
 import JSONCoding
 import Maintenance
@@ -6,6 +7,13 @@ import Telemetry
 
 /// `ddbnode token`. Each node keeps the tokens that it has issued, so `list` and `revoke` ask all nodes.
 package struct TokenClient {
+    private struct Token {
+        let issuer: Int
+        let id: String?
+        let state: String?
+        let expiry: String?
+    }
+
     private let client: ClusterClient
     private let terminal: Terminal
 
@@ -37,35 +45,37 @@ package struct TokenClient {
         )
     }
 
-    /// The rows have the columns node, id, state and expires.
-    private func allTokens() throws(CommandFailure) -> [[String?]] {
+    private func allTokens() throws(CommandFailure) -> [Token] {
         let cluster = try client.overview()
-        var rows: [[String?]] = []
+        var tokens: [Token] = []
         for node in cluster.members {
             do throws(CommandFailure) {
                 guard node.state != nil else { throw CommandFailure("it does not answer") }
-                rows += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.map {
-                    ["\(node.id)"] + $0
+                tokens += try client.run(.listTokens, on: node.id).rows.filter { $0.count >= 3 }.decode {
+                    Token(issuer: node.id, id: $0.optionalText(), state: $0.optionalText(), expiry: $0.optionalText())
                 }
             } catch {
                 if node.id == cluster.reportedBy { throw error }
                 terminal.warn("the tokens of node \(node.id) are unknown: \(error.message)")
             }
         }
-        return rows
+        return tokens
     }
 
     package func list() throws(CommandFailure) {
-        let rows = try allTokens()
-        let tokens = rows.map { row in
-            JSON.object([
-                ("node", JSON(inferredFrom: row[0])), ("id", .text(row[1])), ("state", .text(row[2])),
-                ("expires", .text(row[3])),
+        let tokens: [Token] = try allTokens()
+        let objects: [JSON] = tokens.map { token in
+            .object([
+                ("node", .number(token.issuer)), ("id", .text(token.id)), ("state", .text(token.state)),
+                ("expires", .text(token.expiry)),
             ])
         }
         terminal.result(
-            StatusScreen.table(["NODE", "ID", "STATE", "EXPIRES"], rows),
-            json: .object([("tokens", .list(tokens))])
+            StatusScreen.table(
+                ["NODE", "ID", "STATE", "EXPIRES"],
+                tokens.map { ["\($0.issuer)", $0.id, $0.state, $0.expiry] }
+            ),
+            json: .object([("tokens", .list(objects))])
         )
     }
 
@@ -76,7 +86,7 @@ package struct TokenClient {
             throw CommandFailure("the cluster has no master, so no key can be revoked now", .unavailable)
         }
         if !acceptsUnknownID, !cluster.gateways.contains(where: { $0.keyID.hasPrefix(id) }),
-            try !allTokens().contains(where: { $0[1] == id })
+            try !allTokens().contains(where: { $0.id == id })
         {
             throw CommandFailure(
                 "no running gateway and no token has the ID \(id), and nothing was revoked; "
@@ -91,7 +101,7 @@ package struct TokenClient {
     }
 
     package func revoke(id: String) throws(CommandFailure) {
-        guard let issuer = try allTokens().first(where: { $0[1] == id })?[0].flatMap({ Int($0) }) else {
+        guard let issuer = try allTokens().first(where: { $0.id == id })?.issuer else {
             throw CommandFailure("no reachable node has issued that token; ddbnode token list shows the IDs")
         }
         try client.run(.revokeToken(id: id), on: issuer)

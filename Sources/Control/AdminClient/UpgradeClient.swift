@@ -128,24 +128,33 @@ package struct UpgradeClient {
         try session.apply(ConfigChange([UpgradeRecord.key: JSON.line(record)]))
     }
 
+    /// Reads a row of `.verify`. Returns nil unless it reports a problem.
+    private static func finding(_ row: inout RowReader) -> String? {
+        guard row.fieldCount >= 6 else { return nil }
+        let database: String = row.optionalText() ?? "-"
+        let table: String = row.optionalText() ?? "-"
+        let node: String = row.optionalText() ?? "-"
+        // This is the number of rows.
+        row.skip()
+        let state: String = row.optionalText() ?? "-"
+        let detail: String = row.optionalText() ?? "-"
+        guard state != "same", state != "skipped" else { return nil }
+        return "\(database).\(table) on node \(node) is \(state == "differs" ? "different" : state): \(detail)"
+    }
+
     private func verify() throws(CommandFailure) {
-        var rows: [[String]] = []
+        var findings: [String] = []
         try client.wait(for: "another verification", seconds: timeoutSeconds, terminal) { () throws(CommandFailure) in
             do throws(CommandFailure) {
-                rows = try client.request(".verify", timeoutMs: Self.verificationMsMax).rows.map {
-                    $0.map { $0 ?? "-" }
-                }
+                findings = try client.request(".verify", timeoutMs: Self.verificationMsMax).rows.decode(Self.finding)
             } catch {
                 guard error.refusal == .verifyRunning else { throw error }
                 return error.message
             }
             return nil
         }
-        let findings: [[String]] = rows.filter { $0.count >= 6 && !["same", "skipped"].contains($0[4]) }
         guard !findings.isEmpty else { return }
-        let lines: [String] = findings.prefix(Self.differencesShownMax).map {
-            "  \($0[0]).\($0[1]) on node \($0[2]) is \($0[4] == "differs" ? "different" : $0[4]): \($0[5])"
-        }
+        let lines: [String] = findings.prefix(Self.differencesShownMax).map { "  " + $0 }
         throw CommandFailure(
             ([
                 """

@@ -56,9 +56,10 @@ import TableChecksums
     func readReference(_ start: DefinitionPage.Start, isPortable: Bool) async throws(VerifyError) -> DefinitionReply {
         var reply: DefinitionReply = try await read(start, isPortable: isPortable, atLeast: 0)
         do throws(DatabaseError) {
-            let running: [[String?]] = try await connection.result(of: Self.runningSQL).rows
+            let running: [(database: String, statement: String)] = try await connection.result(of: Self.runningSQL).rows
+                .decode { (database: $0.text(), statement: $0.text()) }
             let changing: [DefinitionScope] = running.flatMap {
-                DefinitionScope.changed(byRunning: $0[1] ?? "", database: $0[0] ?? "")
+                DefinitionScope.changed(byRunning: $0.statement, database: $0.database)
             }
             reply.changedScopes = changing.filter(start.scope.overlaps)
             reply.sequence =
@@ -89,7 +90,7 @@ import TableChecksums
             let rows: [[String?]] = try await query(
                 DefinitionQueries.selectDigests(in: start.scope, isPortable: isPortable)
             )
-            let entries: [Entry] = rows.compactMap(Self.entry).filter { isAfterStart($0.name) }.sorted {
+            let entries: [Entry] = rows.decode(Self.entry).filter { isAfterStart($0.name) }.sorted {
                 $0.name < $1.name
             }
             page.entries = Array(entries.prefix(Self.objectsPerPage))
@@ -97,9 +98,10 @@ import TableChecksums
             return page
         }
         let rows: [[String?]] = try await query(DefinitionQueries.selectTableNames(in: start.scope))
-        let names: [DefinitionName] = rows.map { DefinitionName(.table, database: database, name: $0[0] ?? "") }.filter(
-            isAfterStart
-        ).sorted()
+        let names: [DefinitionName] = rows.decode { DefinitionName(.table, database: database, name: $0.text()) }
+            .filter(
+                isAfterStart
+            ).sorted()
         for name in names.prefix(Self.tablesPerPage) {
             if let entry = try await readTable(name, isPortable: isPortable) { page.entries.append(entry) }
         }
@@ -107,10 +109,10 @@ import TableChecksums
         return page
     }
 
-    private static func entry(_ row: [String?]) -> Entry? {
-        guard let kind = DefinitionName.Kind(rawValue: row[0] ?? "") else { return nil }
-        let name: DefinitionName = DefinitionName(kind, database: row[1] ?? "", name: row[2] ?? "")
-        return Entry(name, digest: row[3] ?? "", trait: row[4].flatMap(Entry.Trait.init))
+    private static func entry(_ row: inout RowReader) -> Entry? {
+        guard let kind = DefinitionName.Kind(rawValue: row.text()) else { return nil }
+        let name: DefinitionName = DefinitionName(kind, database: row.text(), name: row.text())
+        return Entry(name, digest: row.text(), trait: row.optionalText().flatMap(Entry.Trait.init))
     }
 
     /// Returns nil if the table has been dropped.
@@ -146,8 +148,8 @@ import TableChecksums
     }
 
     private func showCreate(_ kind: String, _ table: ObjectName) async throws(DatabaseError) -> String {
-        try await connection.result(of: DefinitionQueries.settingsSQL + "SHOW CREATE \(kind) \(table.quoted)").rows
-            .first?[1] ?? ""
+        try await connection.result(of: DefinitionQueries.settingsSQL + "SHOW CREATE \(kind) \(table.quoted)")
+            .createStatement
     }
 
     private func describe(_ table: ObjectName) async throws(DatabaseError) -> String {
@@ -162,8 +164,8 @@ import TableChecksums
         var rows: Result<SmallResult, DatabaseError> = .failure(.closed)
         // Both statements are queued at once, so that none of another request comes between them.
         connection.query(DefinitionQueries.settingsSQL + sql) { rows = $0 }
-        let warnings: [[String?]] = try await connection.result(of: "SHOW WARNINGS").rows
-        guard !warnings.contains(where: { $0[1] == "\(Self.lockedError)" }) else {
+        let warnings: [ServerWarning] = ServerWarning.all(in: try await connection.result(of: "SHOW WARNINGS").rows)
+        guard !warnings.contains(where: { $0.number == Self.lockedError }) else {
             throw DatabaseError(number: Self.lockedError, state: "HY000", message: Array("a table is locked".utf8))
         }
         return try rows.get().rows

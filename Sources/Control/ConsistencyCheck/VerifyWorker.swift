@@ -197,7 +197,8 @@ extension VerifyParticipant {
 
     private func rotateBinlogIfLarge() async throws(VerifyError) -> VerifyReply {
         let status = try await query(["SHOW MASTER STATUS"])[0]
-        if Int(status["Position"] ?? "") ?? 0 > Self.binlogBytesMax { try await rotateBinlog() }
+        let fileBytes: Int = status["Position"].flatMap { Int($0) } ?? 0
+        if fileBytes > Self.binlogBytesMax { try await rotateBinlog() }
         return .empty
     }
 
@@ -230,7 +231,10 @@ extension VerifyParticipant {
         for _ in 0..<20 {
             let status = try await query([Self.beginSnapshotSQL, "SHOW STATUS LIKE 'binlog_snapshot_%'"])[1]
             hasSnapshot = true
-            let values = Dictionary(status.rows.map { (($0[0] ?? "").lowercased(), $0[1] ?? "") }) { first, _ in first }
+            let values = Dictionary(status.rows.namedValues.map { ($0.name.lowercased(), $0.value ?? "") }) {
+                first,
+                _ in first
+            }
             guard let file = values["binlog_snapshot_file"],
                 let offset = values["binlog_snapshot_position"].flatMap({ UInt64($0) }), !file.isEmpty
             else {
@@ -342,9 +346,9 @@ extension VerifyParticipant {
         guard let table = described.tables(in: found[1...described.statements.count].map(\.rows)).first,
             let kind = TableSchema.Kind(rawValue: table.type)
         else { return (nil, nil) }
-        var definition = Self.firstRowField(found[0], 1)
+        var definition = found[0].createStatement
         if kind == .sequence {
-            definition = Self.firstRowField(try await query([SchemaQueries.showCreate(name, kind)])[0], 1)
+            definition = try await query([SchemaQueries.showCreate(name, kind)])[0].createStatement
         }
         guard definition.utf8.count <= Self.definitionBytesMax else {
             throw .failed("its definition is longer than \(Self.definitionBytesMax) bytes")
@@ -369,10 +373,6 @@ extension VerifyParticipant {
             key: key
         )
         return (schema, table.columns.first { $0.generation == "ROW END" }?.name)
-    }
-
-    private static func firstRowField(_ result: SmallResult, _ index: Int) -> String {
-        result.rows.first.flatMap { index < $0.count ? $0[index] : nil } ?? ""
     }
 
     /// Returns the first unique index whose columns are all suitable for chunking.

@@ -80,7 +80,7 @@ package struct JoinGrant: Equatable, Sendable {
 
     /// Returns nil if a required row is missing. Unknown rows are ignored.
     package init?(rows: [[String?]]) {
-        let values = Dictionary(rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
+        let values: [String: String] = rows.filter { $0.count == 2 }.valuesByName
         func group(_ prefix: String) -> [String: String] {
             Dictionary(
                 values.filter { $0.key.hasPrefix(prefix) }.map { (String($0.key.dropFirst(prefix.count)), $0.value) }

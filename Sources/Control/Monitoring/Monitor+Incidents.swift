@@ -109,8 +109,9 @@ extension Monitor {
 
     private nonisolated static func incidents(in answers: RepliesByNode) -> [Incident] {
         answers.flatMap { node, reply in
-            (reply?.rows ?? []).compactMap { row -> Incident? in
-                guard row.count >= 3, let time = row[0], let what = row[1], let details = row[2] else { return nil }
+            (reply?.rows ?? []).decode { row -> Incident? in
+                guard let time = row.optionalText(), let what = row.optionalText(), let details = row.optionalText()
+                else { return nil }
                 return Incident(
                     time: time,
                     node: "\(node)",

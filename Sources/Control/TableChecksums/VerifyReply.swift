@@ -24,7 +24,6 @@ package struct VerifyReply: Hashable, Codable, Sendable {
     package static let empty = VerifyReply(rows: [])
 
     private var firstRow: [String?] { rows.first ?? [] }
-    private func firstRowField(_ index: Int) -> String? { index < firstRow.count ? firstRow[index] : nil }
 
     // MARK: Accessors by request
 
@@ -35,18 +34,21 @@ package struct VerifyReply: Hashable, Codable, Sendable {
 
     /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the
     /// snapshot's GTID.
-    package var firstField: String? { firstRowField(0) }
+    package var firstField: String? { firstRow.first.flatMap(\.self) }
 
     /// In a reply to `listNodes`, each node's ID and address.
     package var nodes: [(id: NodeID, address: String)] {
-        rows.compactMap { row in
-            guard row.count == 2, let id = row[0].flatMap({ NodeID($0) }), let address = row[1] else { return nil }
+        rows.decode { row in
+            guard row.fieldCount == 2, let id = NodeID(row.text()), let address = row.optionalText() else { return nil }
             return (id, address)
         }
     }
 
     package var tableNames: [TableName] {
-        rows.compactMap { row in row.count == 2 ? row[0].map { TableName(database: $0, table: row[1]) } : nil }
+        rows.decode { row in
+            guard row.fieldCount == 2, let database = row.optionalText() else { return nil }
+            return TableName(database: database, table: row.optionalText())
+        }
     }
 
     /// In a reply to `findBoundary`, the key of the requested row, or nil if the range has fewer rows.
@@ -56,8 +58,9 @@ package struct VerifyReply: Hashable, Codable, Sendable {
     }
 
     package var checksum: RangeChecksum? {
-        guard let rows = firstRowField(0).flatMap({ Int($0) }) else { return nil }
-        return RangeChecksum(rows: rows, sum: firstRowField(1) ?? "0")
+        var row: RowReader = RowReader(firstRow)
+        guard let rowCount: Int = row.number() else { return nil }
+        return RangeChecksum(rows: rowCount, sum: row.optionalText() ?? "0")
     }
 
     package var rowDigests: [RowDigest] {

@@ -188,10 +188,26 @@ package struct ClusterOverview: Equatable, Sendable {
         gateways.map { [nil, "gateway", $0.row.map { $0 ?? "" }.joined(separator: " ")] }
     }
 
+    /// One of `rows`.
+    private struct Entry {
+        /// Nil for a value of the whole cluster.
+        let node: Int?
+        let name: String
+        let value: String?
+
+        init?(_ row: inout RowReader) {
+            guard row.fieldCount == 3 else { return nil }
+            node = row.number()
+            name = row.text()
+            value = row.optionalText()
+        }
+    }
+
     /// Returns nil if the rows are not an overview. Unknown names are ignored.
     package init?(rows: [[String?]]) {
         var values: [Int?: [String: String]] = [:]
-        for row in rows where row.count == 3 { values[row[0].flatMap { Int($0) }, default: [:]][row[1] ?? ""] = row[2] }
+        let entries: [Entry] = rows.decode(Entry.init)
+        for entry in entries { values[entry.node, default: [:]][entry.name] = entry.value }
         guard let own = values[nil], let name = own["cluster"], let id = own["reported_by"].flatMap({ Int($0) }) else {
             return nil
         }
@@ -209,11 +225,11 @@ package struct ClusterOverview: Equatable, Sendable {
         isMajorityLost = own["majority_lost"] == "true"
         acks = own["acks"].flatMap { CommitAcks(word: $0) }
         preferredSite = own["preferred_site"]
-        settingsNotes = rows.filter { $0.count == 3 }.compactMap { row in
-            row[1].flatMap(SettingsNote.Kind.init).map { SettingsNote(kind: $0, message: row[2] ?? "") }
+        settingsNotes = entries.compactMap { entry in
+            SettingsNote.Kind(rawValue: entry.name).map { SettingsNote(kind: $0, message: entry.value ?? "") }
         }
-        for row in rows where row.count == 3 && row[1] == "gateway" {
-            let fields: [String?] = (row[2] ?? "").split(separator: " ", omittingEmptySubsequences: false).map {
+        for entry in entries where entry.name == "gateway" {
+            let fields: [String?] = (entry.value ?? "").split(separator: " ", omittingEmptySubsequences: false).map {
                 String($0)
             }
             if let gateway = GatewayStatus(row: fields) { gateways.append(gateway) }

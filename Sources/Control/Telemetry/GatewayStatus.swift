@@ -1,3 +1,4 @@
+import ClusterModel
 import JSONCoding
 
 /// A gateway as the master lists it.
@@ -21,9 +22,13 @@ package struct GatewayStatus: Equatable, Codable, Sendable {
     package var row: [String?] { [name, address, keyID, version, "\(clientCount)"] }
 
     package init?(row: [String?]) {
-        let fields: [String] = row.map { $0 ?? "" }
-        guard fields.count >= 5, let clientCount = Int(fields[4]) else { return nil }
-        self.init(name: fields[0], address: fields[1], keyID: fields[2], version: fields[3], clientCount: clientCount)
+        var fields: RowReader = RowReader(row)
+        let name: String = fields.text()
+        let address: String = fields.text()
+        let keyID: String = fields.text()
+        let version: String = fields.text()
+        guard let clientCount: Int = fields.number() else { return nil }
+        self.init(name: name, address: address, keyID: keyID, version: version, clientCount: clientCount)
     }
 
     func json(isForOperator: Bool) -> JSON {

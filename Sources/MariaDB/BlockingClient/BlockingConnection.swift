@@ -194,7 +194,7 @@ package final class BlockingConnection: @unchecked Sendable {
 
     /// Reads the first two columns as names and values.
     package func textDictionary(_ sql: String) throws(OperationFailure) -> [String: String] {
-        Dictionary(try textRows(sql).filter { $0.count >= 2 }.map { ($0[0], $0[1]) }) { first, _ in first }
+        (try textRows(sql) as [[String?]]).valuesByName
     }
 
     package func variables() throws(OperationFailure) -> [String: String] {

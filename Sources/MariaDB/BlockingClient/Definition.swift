@@ -63,25 +63,31 @@ package struct Definition: Sendable {
             ),
             ("'EVENT', EVENT_SCHEMA, EVENT_NAME", "EVENTS", "EVENT_SCHEMA", "2, 3"),
         ]
-        var rows: [[String]] = []
+        var listed: [Definition] = []
         for (fields, view, database, order) in queries {
             let condition: String =
                 Table.isImported(database) + (only.map { " AND \(database) = \(Quoting.stringLiteral($0))" } ?? "")
-            rows += try server.textRows(
+            listed += try server.textRows(
                 "SELECT \(fields) FROM information_schema.\(view) WHERE \(condition) ORDER BY \(order)"
-            )
+            ).decode(Self.decodeListed)
         }
         // A file system's lost+found appears as a database.
-        return Kind.allCases.flatMap { kind in
-            rows.filter { $0[0] == kind.rawValue && !$0[1].hasPrefix("#mysql50#") && $0[1] == only ?? $0[1] }.map {
-                row in
-                var definition: Definition = Definition(kind: kind, database: row[1], name: row[2])
-                if kind == .database { definition.attributes = ["collation": row[3], "comment": row[4]] }
-                if kind == .trigger { definition.attributes = ["order": row[3]] }
-                definition.triggerTable = kind == .trigger ? row[4] : nil
-                return definition
-            }
+        listed.removeAll { $0.database.hasPrefix("#mysql50#") }
+        if let only { listed.removeAll { $0.database != only } }
+        return Kind.allCases.flatMap { kind in listed.filter { $0.kind == kind } }
+    }
+
+    /// Reads a row of one of the queries in `list`.
+    private static func decodeListed(_ row: inout RowReader) -> Definition? {
+        guard let kind = Kind(rawValue: row.text()) else { return nil }
+        var definition: Definition = Definition(kind: kind, database: row.text(), name: row.text())
+        if kind == .database {
+            definition.attributes = ["collation": row.text(), "comment": row.text()]
+        } else if kind == .trigger {
+            definition.attributes = ["order": row.text()]
+            definition.triggerTable = row.text()
         }
+        return definition
     }
 
     /// Makes a session print definitions without converting them.

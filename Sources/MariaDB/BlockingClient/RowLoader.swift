@@ -96,7 +96,8 @@ package final class RowLoader: Sendable {
             row throws(OperationFailure) in
             var insert: [UInt8] = Array("INSERT INTO \(name) (\(names)) VALUES ".utf8)
             append(Array(row.dropFirst()), table.columns.map(\.literal), to: &insert)
-            try target.run("SET timestamp = \(row[0].map { String(decoding: $0, as: UTF8.self) } ?? "NULL")")
+            let instant: String? = row.first?.map { String(decoding: $0, as: UTF8.self) }
+            try target.run("SET timestamp = \(instant ?? "NULL")")
             try target.run(bytes: insert)
             try target.run("DELETE FROM \(name)")
         }

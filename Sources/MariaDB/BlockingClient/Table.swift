@@ -29,6 +29,17 @@ package struct Table: Equatable, Sendable {
         private var isBitField: Bool { ["bit", "enum", "set"].contains(type) }
     }
 
+    /// A row of `checksumSQL` or `historyChecksumSQL`.
+    package struct Checksum: Equatable, Sendable {
+        package let rowCount: Int
+        /// It is empty if there are no rows.
+        package let sum: String
+
+        package static func read(_ sql: String, on server: BlockingConnection) throws(OperationFailure) -> [Checksum] {
+            try server.textRows(sql).decode { Checksum(rowCount: $0.number() ?? 0, sum: $0.text()) }
+        }
+    }
+
     package let database: String
     package let name: String
     package let engine: String
@@ -98,8 +109,12 @@ package struct Table: Equatable, Sendable {
 
     private static func read(on server: BlockingConnection, where condition: String) throws(OperationFailure) -> [Table]
     {
-        let found: [TableDescription] = try server.tables(TableQuery(where: condition, [.sizes, .columns]))
-        return found.filter { $0.type != "VIEW" && $0.type != "SEQUENCE" }.map(Table.init).sorted {
+        all(among: try server.tables(TableQuery(where: condition, [.sizes, .columns])))
+    }
+
+    /// - Parameter described: with their sizes and columns.
+    package static func all(among described: [TableDescription]) -> [Table] {
+        described.filter { $0.type != "VIEW" && $0.type != "SEQUENCE" }.map(Table.init).sorted {
             ($0.database, $0.name) < ($1.database, $1.name)
         }
     }

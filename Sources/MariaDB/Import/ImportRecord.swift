@@ -42,9 +42,8 @@ final class ImportRecord {
         connection = try cluster.connect(.main)
         self.onChange = onChange
         try cluster.awaitEarlierWorker(on: connection)
-        for row in try connection.textRowsIfPresent("SELECT name, value FROM ddbnode.import") {
-            values[row[0]] = row[1]
-        }
+        let rows: [[String?]] = try connection.textRowsIfPresent("SELECT name, value FROM ddbnode.import")
+        values = rows.valuesByName
         onChange(state)
     }
 

@@ -92,7 +92,7 @@ import MariaDBConnector
     private func readStatus(like pattern: String, done: @escaping @LoopActor ([String: String]) -> Void) {
         control.query("SHOW GLOBAL STATUS LIKE '\(pattern)'") { [self] result in
             let rows: [[String?]] = isStopped ? [] : (try? result.get())?.rows ?? []
-            done(Dictionary(rows.map { (($0[0] ?? "").lowercased(), $0[1] ?? "") }) { first, _ in first })
+            done(Dictionary(rows.namedValues.map { ($0.name.lowercased(), $0.value ?? "") }) { first, _ in first })
         }
     }
 

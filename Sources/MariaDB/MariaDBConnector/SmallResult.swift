@@ -10,12 +10,21 @@ package struct SmallResult: Sendable {
     /// The first field of the first row, or nil if it is NULL or there are no rows.
     package var firstField: String? { rows.first?.first.flatMap { $0 } }
 
+    /// The statement in the result of `SHOW CREATE` for a table, a view or a sequence.
+    package var createStatement: String { field(1) ?? "" }
+
     package func isNumeric(_ column: Int) -> Bool { Self.numericColumnTypes.contains(columnTypes[column]) }
 
     /// The named field of the first row.
     package subscript(name: String) -> String? {
-        guard let index = columns.firstIndex(of: name), let row = rows.first else { return nil }
-        return row[index]
+        columns.firstIndex(of: name).flatMap(field)
+    }
+
+    private func field(_ index: Int) -> String? {
+        guard let fields = rows.first else { return nil }
+        var row: RowReader = RowReader(fields)
+        row.skip(index)
+        return row.optionalText()
     }
 
     /// The type codes MYSQL_TYPE_TINY to MYSQL_TYPE_DOUBLE, LONGLONG, INT24 and NEWDECIMAL.
@@ -23,7 +32,7 @@ package struct SmallResult: Sendable {
 
     /// Returns a field of the first row as an SQL literal. Numbers stay unquoted.
     package func sqlLiteral(_ index: Int) -> String {
-        guard let row = rows.first, let text = row[index] else { return "NULL" }
+        guard let text = field(index) else { return "NULL" }
         return Self.numericColumnTypes.contains(columnTypes[index]) ? text : SQLText.hexLiteral(Array(text.utf8))
     }
 }

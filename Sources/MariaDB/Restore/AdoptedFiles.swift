@@ -84,7 +84,7 @@ package struct AdoptedFiles {
                 orphans: try connection.textColumn(Self.orphansSQL),
                 accounts: try connection.textRows(
                     "SELECT User, Host FROM mysql.global_priv WHERE User NOT IN ('', 'root')"
-                ).map { ($0[0], $0[1]) }
+                ).decode { (user: $0.text(), host: $0.text()) }
             )
             for table in Self.savedTables {
                 let arguments: [String] = [

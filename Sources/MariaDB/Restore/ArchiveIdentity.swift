@@ -13,10 +13,10 @@ package struct ArchiveIdentity: Equatable, Sendable {
 
     /// Returns nil if the cluster has never had a repository.
     package init?(on database: BlockingConnection) throws(OperationFailure) {
-        guard let row = try database.textRowsIfPresent("SELECT cluster_id, history FROM ddbnode.backup").first else {
-            return nil
-        }
-        self.init(clusterID: row[0], history: row[1])
+        let rows: [[String]] = try database.textRowsIfPresent("SELECT cluster_id, history FROM ddbnode.backup")
+        let stored: [ArchiveIdentity] = rows.decode { ArchiveIdentity(clusterID: $0.text(), history: $0.text()) }
+        guard let identity = stored.first else { return nil }
+        self = identity
     }
 
     package func store(on database: BlockingConnection) throws(OperationFailure) {

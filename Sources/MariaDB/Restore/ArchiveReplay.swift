@@ -132,7 +132,9 @@ final class ArchiveReplay {
         }
         let connection: BlockingConnection = try server.connect()
         try connection.run("SET SESSION sql_mode=''")
-        guard let difference = shape.difference(from: try connection.textRows(shape.columnsSQL)) else {
+        let name: ObjectName = ObjectName(database: table.database, name: table.table)
+        let described: TableDescription? = try connection.tables(TableQuery(name, TableQuery.loggedColumnParts)).first
+        guard let difference = shape.difference(from: described?.loggedColumns ?? []) else {
             return uncheckedTables.shapeFitted(shape)
         }
         guard plan.skippedTables.contains(table) else {
@@ -213,14 +215,14 @@ final class ArchiveReplay {
             let applied: String = try connection.textValue("SELECT @@gtid_slave_pos")
             let done: Int = Int(clamping: GTID(applied)?.sequence ?? 0) - Int(clamping: plan.base.position.sequence)
             progress(meter.text(done: done, of: transactionCount))
-            // These are Slave_SQL_Running, Last_SQL_Errno and Last_SQL_Error.
-            guard let row = try connection.textRows("SHOW SLAVE STATUS").first, row.count > 37 else {
+            guard let threads = try ReplicaThreads.read(on: connection) else {
                 throw OperationFailure("the replay has stopped")
             }
-            guard row[11] == "Yes" else {
+            guard threads.applierState == "Yes" else {
                 // The thread may have applied more between the two queries.
                 let last: Position = Position(GTID(try connection.textValue("SELECT @@gtid_slave_pos")))
-                throw ReplayFailure(after: last, errorNumber: row[36], message: row[37]).report(
+                let error: ReplicaThreads.LastError = threads.applierError
+                throw ReplayFailure(after: last, errorNumber: error.number, message: error.message).report(
                     in: plan.history,
                     server,
                     keepingLogAt: work + ".log"

@@ -2,6 +2,7 @@ package import BlockingClient
 package import ClusterModel
 import LocalDatabase
 package import MariaDBServer
+import SchemaCatalog
 import SystemIO
 
 /// The work that `ddbnode export` does on a stopped node's database, on a scratch server.
@@ -81,15 +82,17 @@ package struct ExportedFiles {
     /// that stay as definers.
     package func removeNode() throws(OperationFailure) -> [String] {
         let definers: Set<String> = Set(try connection.textColumn(Self.definersSQL))
-        let accounts: [[String]] = try connection.textRows(Self.ownAccountsSQL)
+        let accounts: [(user: String, host: String)] = try connection.textRows(Self.ownAccountsSQL).decode {
+            (user: $0.text(), host: $0.text())
+        }
         // A slave has marked its events as disabled.
-        for event in try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled").map({
-            $0.map { Quoting.stringLiteral($0) }
-        }) {
+        let events: [ObjectName] = try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled")
+            .decode { ObjectName(&$0) }
+        for event in events {
             try connection.run(
                 """
                 UPDATE mysql.event SET status = 'ENABLED', modified = modified WHERE status = 'SLAVESIDE_DISABLED' AND \
-                db = \(event[0]) AND name = \(event[1])
+                db = \(Quoting.stringLiteral(event.database)) AND name = \(Quoting.stringLiteral(event.name))
                 """
             )
         }
@@ -107,16 +110,14 @@ package struct ExportedFiles {
             "DELETE FROM mysql.gtid_slave_pos",
             "FLUSH PRIVILEGES"
         )
-        for account in accounts {
-            let name: String = account.map(Quoting.identifier).joined(separator: "@")
-            try connection.run(
-                definers.contains(account.joined(separator: "@"))
-                    ? "ALTER USER \(name) ACCOUNT LOCK" : "DROP USER \(name)"
-            )
+        for (user, host) in accounts {
+            let name: String = Quoting.identifier(user) + "@" + Quoting.identifier(host)
+            let isDefiner: Bool = definers.contains("\(user)@\(host)")
+            try connection.run(isDefiner ? "ALTER USER \(name) ACCOUNT LOCK" : "DROP USER \(name)")
         }
         try connection.run("DROP DATABASE IF EXISTS ddbnode")
         try stop()
-        return accounts.map { $0.joined(separator: "@") }.filter(definers.contains)
+        return accounts.map { "\($0.user)@\($0.host)" }.filter(definers.contains)
     }
 
     package func stop() throws(OperationFailure) { try OperationFailure.catching(server.stop) }

@@ -3,10 +3,23 @@ import BackupRepository
 import BlockingClient
 import ClusterModel
 import LocalDatabase
+import SchemaCatalog
 
 /// The changes that make a restored database the beginning of a new history. A drill makes them too, so that it fails
 /// wherever a restore would.
 struct NewHistory {
+    private struct Account {
+        let user: String
+        let host: String
+        let mayCreateUsers: Bool
+    }
+
+    private struct Event {
+        let name: ObjectName
+        let isEnabled: Bool
+        let isOverdue: Bool
+    }
+
     private static let accountsSQL: String = """
         SELECT User, Host, Create_user_priv FROM mysql.user WHERE is_role = 'N' AND User NOT LIKE 'ddbnode%' \
         AND NOT (User IN ('root', 'mysql', 'mariadb.sys') AND Host IN ('localhost', '127.0.0.1', '::1'))
@@ -45,9 +58,11 @@ struct NewHistory {
             notes + restored.skippedTables.notes
             + restored.incompleteTables.map { "The table \(EmptiedTables.explanation($0))." }
         try connection.run("SET GLOBAL gtid_slave_pos=''")
-        let accounts: [[String]] = try connection.textRows(Self.accountsSQL)
-        hasAdministrator = accounts.contains { $0[2] == "Y" }
-        users = accounts.filter { $0[1] == "%" }.map { $0[0] }
+        let accounts: [Account] = try connection.textRows(Self.accountsSQL).decode {
+            Account(user: $0.text(), host: $0.text(), mayCreateUsers: $0.text() == "Y")
+        }
+        hasAdministrator = accounts.contains(where: \.mayCreateUsers)
+        users = accounts.filter { $0.host == "%" }.map(\.user)
         let isRecorded: Bool = try !connection.textRowsIfPresent(RecordedConfiguration.selectSQL).isEmpty
         let rows: [BlockingConnection.Row] = isRecorded ? try connection.rows(RecordedConfiguration.selectSQL) : []
         configuration = RecordedConfiguration.configuration(
@@ -74,23 +89,25 @@ struct NewHistory {
 
     /// The server would at once run a one-time event whose time has passed, although it may have been the accident.
     private static func prepareEvents(on connection: BlockingConnection) throws(OperationFailure) -> [String] {
-        let recorded: [[String]] = try connection.textRowsIfPresent("SELECT db, name FROM ddbnode.events WHERE enabled")
-        let enabled: [[String]] = try connection.textRows(
+        let recorded: [ObjectName] = try connection.textRowsIfPresent(
+            "SELECT db, name FROM ddbnode.events WHERE enabled"
+        )
+        .decode { ObjectName(&$0) }
+        let events: [Event] = try connection.textRows(
             "SELECT db, name, status, execute_at <= UTC_TIMESTAMP() FROM mysql.event"
-        ).filter {
-            $0[2] == "ENABLED" || recorded.contains(Array($0.prefix(2)))
-        }
-        let overdue: [[String]] = enabled.filter { $0[3] == "1" }
+        ).decode { Event(name: ObjectName(&$0), isEnabled: $0.text() == "ENABLED", isOverdue: $0.flag()) }
+        let enabled: [Event] = events.filter { $0.isEnabled || recorded.contains($0.name) }
+        let overdue: [ObjectName] = enabled.filter(\.isOverdue).map(\.name)
         for event in overdue {
             let condition: String =
-                "db = \(Quoting.stringLiteral(event[0])) AND name = \(Quoting.stringLiteral(event[1]))"
+                "db = \(Quoting.stringLiteral(event.database)) AND name = \(Quoting.stringLiteral(event.name))"
             try connection.run("UPDATE mysql.event SET status = 'DISABLED', modified = modified WHERE \(condition)")
             _ = try connection.textRowsIfPresent("UPDATE ddbnode.events SET enabled = FALSE WHERE \(condition)")
         }
         // A new master restores the status of the events that it has not changed itself.
         try connection.run("UPDATE mysql.event SET originator = 0, modified = modified")
         let names: String =
-            overdue.prefix(20).map { "\($0[0]).\($0[1])" }.joined(separator: ", ")
+            overdue.prefix(20).map { "\($0.database).\($0.name)" }.joined(separator: ", ")
             + (overdue.count > 20 ? " and others" : "")
         return overdue.isEmpty
             ? [] : ["These one-time events were due after that moment, and are now disabled: \(names)."]

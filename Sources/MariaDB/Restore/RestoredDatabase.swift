@@ -170,9 +170,14 @@ package final class RestoredDatabase {
         let tables: [Table] = try Table.all(on: connection)
         for (index, table) in tables.enumerated() {
             progress("checking table \(index + 1) of \(tables.count)")
-            let rows: [[String]] = try connection.textRows("CHECK TABLE \(table.quotedName)")
-            if let error = rows.first(where: { $0[2].lowercased() == "error" }) {
-                throw OperationFailure("the restored table \(table.quotedName) is damaged: \(error[3])")
+            let errors: [String] = try connection.textRows("CHECK TABLE \(table.quotedName)").decode { row in
+                // These are the table and the operation.
+                row.skip(2)
+                let level: String = row.text()
+                return level.lowercased() == "error" ? row.text() : nil
+            }
+            if let error = errors.first {
+                throw OperationFailure("the restored table \(table.quotedName) is damaged: \(error)")
             }
         }
         return tables.count

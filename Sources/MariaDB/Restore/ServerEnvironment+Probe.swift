@@ -62,8 +62,8 @@ extension BlockingConnection {
 
     /// Returns the global variables in the order in which they apply.
     func storedSettings() throws(OperationFailure) -> [(name: String, value: String)] {
-        try textRowsIfPresent("SELECT name, value FROM ddbnode.settings WHERE value IS NOT NULL ORDER BY sequence").map
-        { ($0[0], $0[1]) }
+        try textRowsIfPresent("SELECT name, value FROM ddbnode.settings WHERE value IS NOT NULL ORDER BY sequence")
+            .decode { (name: $0.text(), value: $0.text()) }
     }
 
     /// Returns the global variables that can change what a replayed statement does.

@@ -33,7 +33,12 @@ struct StagingArea {
             information_schema.TABLES WHERE TABLE_SCHEMA = \(Quoting.stringLiteral(database)) AND TABLE_TYPE <> 'VIEW'
             """
         )
-        return Set(rows.filter { $0[0] == database && (isTemporary($0[1]) || $0[2] == "1") }.map { $0[1] })
+        let names: [String] = rows.decode { row in
+            let name: QualifiedName = QualifiedName(row: &row)
+            let isMarkedSequence: Bool = row.flag()
+            return name.database == database && (isTemporary(name.table) || isMarkedSequence) ? name.table : nil
+        }
+        return Set(names)
     }
 
     /// The connection must not check foreign keys.

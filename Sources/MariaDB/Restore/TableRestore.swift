@@ -269,10 +269,10 @@ package struct TableRestore: Sendable {
             try progress("\(count) of about \(table.rowCount) rows are copied")
         }
         try loader.finish()
-        let sums: [[String]] = try scratch.textRows(table.checksumSQL())
-        guard try live.textRows(table.checksumSQL(ofCopy: staged.quoted)) == sums else {
+        let sums: [Table.Checksum] = try Table.Checksum.read(table.checksumSQL(), on: scratch)
+        guard try Table.Checksum.read(table.checksumSQL(ofCopy: staged.quoted), on: live) == sums else {
             throw OperationFailure("the copy of \(table.quotedName) differs from the restored table")
         }
-        return sums.first.flatMap { Int($0[0]) } ?? 0
+        return sums.first?.rowCount ?? 0
     }
 }

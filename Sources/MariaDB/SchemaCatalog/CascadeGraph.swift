@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The foreign keys through which a DELETE changes other tables.
 ///
 /// The deletion of a system-versioned row is logged as an update, so a replica opens the child tables for their ON
@@ -16,19 +18,37 @@ package struct CascadeGraph: Sendable {
             """
     }()
 
+    private struct ForeignKey {
+        let child: ObjectName
+        let parent: ObjectName
+        /// Each has one bit for CASCADE and one for SET NULL.
+        let deleteRule: Int
+        let updateRule: Int
+
+        init(_ row: inout RowReader) {
+            child = ObjectName(&row)
+            parent = ObjectName(&row)
+            let rules: Int = row.number() ?? 0
+            deleteRule = rules & 3
+            updateRule = (rules >> 2) & 3
+        }
+    }
+
     private var children: [ObjectName: [(table: ObjectName, rulesDiffer: Bool)]] = [:]
     /// The tables that any foreign key refers to.
     package private(set) var parents: Set<ObjectName> = []
 
     /// Reads the rows of `foreignKeysSQL`.
     package init(_ rows: [[String?]]) {
-        for row in rows {
-            // The bits are CASCADE and SET NULL for DELETE, and then the same for UPDATE.
-            let (parent, rules): (ObjectName, Int) = (ObjectName(Array(row[2...])), row[4].flatMap { Int($0) } ?? 0)
-            parents.insert(parent)
-            if rules & 3 != 0 { children[parent, default: []].append((ObjectName(row), rules & 3 != rules >> 2 & 3)) }
+        for key in rows.decode(ForeignKey.init) {
+            parents.insert(key.parent)
+            guard key.deleteRule != 0 else { continue }
+            children[key.parent, default: []].append((key.child, key.deleteRule != key.updateRule))
         }
     }
+
+    /// Returns the child of each row of `foreignKeysSQL`.
+    package static func childTables(in rows: [[String?]]) -> [ObjectName] { rows.decode(ForeignKey.init).map(\.child) }
 
     /// Returns the tables that a replica has not opened when a DELETE cascades into them.
     package func unopenedTables(below versioned: some Sequence<ObjectName>) -> Set<ObjectName> {

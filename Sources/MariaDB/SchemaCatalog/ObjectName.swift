@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 
 /// The name of a table, a view, a sequence or a stored program.
 package struct ObjectName: Hashable, Sendable {
@@ -10,8 +10,8 @@ package struct ObjectName: Hashable, Sendable {
         self.name = name
     }
 
-    /// Reads the first two fields of a row.
-    package init(_ row: [String?]) { self.init(database: row[0] ?? "", name: row[1] ?? "") }
+    /// Reads two fields.
+    package init(_ row: inout RowReader) { self.init(database: row.text(), name: row.text()) }
 
     package var quoted: String { Quoting.identifier(database) + "." + Quoting.identifier(name) }
 }

@@ -100,9 +100,22 @@ package struct SchemaObject: Sendable {
         return "\(text), \(terms.joined(separator: " + "))"
     }
 
-    private mutating func addDefinition(_ row: [String?]) {
-        mentions.append(Mentions(definition: row[2] ?? "", in: name.database))
-        traits.formUnion(SchemaTraits(rawValue: row[3].flatMap { UInt32($0) } ?? 0))
+    /// The first fields of a routine, a trigger or a view: the object's name, and then those of `fields`.
+    private struct DefinitionRow {
+        let object: ObjectName
+        let text: String
+        let traits: SchemaTraits
+
+        init(_ row: inout RowReader) {
+            object = ObjectName(&row)
+            text = row.text()
+            traits = SchemaTraits(rawValue: row.number() ?? 0)
+        }
+    }
+
+    private mutating func addDefinition(_ definition: DefinitionRow) {
+        mentions.append(Mentions(definition: definition.text, in: name.database))
+        traits.formUnion(definition.traits)
         traits.addComparison()
     }
 
@@ -118,15 +131,32 @@ package struct SchemaObject: Sendable {
             """
     }
 
+    private struct RoutineRow {
+        let definition: DefinitionRow
+        let type: String
+        let body: String
+        let sqlMode: String
+        let plainName: String?
+
+        init(_ row: inout RowReader) {
+            definition = DefinitionRow(&row)
+            type = row.text()
+            body = row.text()
+            sqlMode = row.text()
+            plainName = row.optionalText()
+        }
+    }
+
+    /// - Parameter rows: the result of `routinesSQL`.
     package static func routines(_ rows: [[String?]]) -> [SchemaObject] {
-        Dictionary(grouping: rows, by: ObjectName.init).map { name, rows in
+        Dictionary(grouping: rows.decode(RoutineRow.init), by: \.definition.object).map { name, rows in
             var routine: SchemaObject = SchemaObject(name, isRoutine: true)
             for row in rows {
-                routine.addDefinition(row)
-                routine.bodies.append((row[5] ?? "", row[6] ?? ""))
-                routine.plainName = row[7]
-                if row[4] != "PROCEDURE" { routine.traits.insert(.function) }
-                if row[4] == "PACKAGE BODY", mayDeclareVariables(row[2] ?? "") {
+                routine.addDefinition(row.definition)
+                routine.bodies.append((row.body, row.sqlMode))
+                routine.plainName = row.plainName
+                if row.type != "PROCEDURE" { routine.traits.insert(.function) }
+                if row.type == "PACKAGE BODY", mayDeclareVariables(row.definition.text) {
                     routine.traits.formUnion([.leavesState, .leavesMoreThanVariables, .assignsVariable])
                 }
             }
@@ -180,23 +210,38 @@ package struct SchemaObject: Sendable {
         return tables.isEmpty ? [] : [triggers, defaults] + (skipped.isEmpty ? [] : [views])
     }
 
+    private struct TriggerRow {
+        let definition: DefinitionRow
+        let name: String
+        let sqlMode: String
+
+        init(_ row: inout RowReader) {
+            definition = DefinitionRow(&row)
+            name = row.text()
+            sqlMode = row.text()
+        }
+    }
+
     /// - Parameter results: the rows of each of `definitionsSQL`.
     package static func tables(_ tables: [TableDescription], _ results: [[[String?]]]) -> [SchemaObject] {
-        let rows: [[ObjectName: [[String?]]]] = (results + [[], [], []]).map {
-            Dictionary(grouping: $0, by: ObjectName.init)
-        }
+        var rest: ArraySlice<[[String?]]> = results[...]
+        let triggerRows: [TriggerRow] = (rest.popFirst() ?? []).decode(TriggerRow.init)
+        let defaults: [ObjectName: [TableDescription.Column]] = TableQuery.columns(in: rest.popFirst() ?? [])
+        let viewRows: [DefinitionRow] = (rest.popFirst() ?? []).decode(DefinitionRow.init)
+        let triggers: [ObjectName: [TriggerRow]] = Dictionary(grouping: triggerRows, by: \.definition.object)
+        let views: [ObjectName: [DefinitionRow]] = Dictionary(grouping: viewRows, by: \.object)
         return tables.compactMap { table in
             var object: SchemaObject = SchemaObject(table.name, isRoutine: false)
             object.traits = ["SEQUENCE": .sequence, "VIEW": .view, "SYSTEM VERSIONED": .versioned][table.type] ?? []
             if !table.isTransactional, !table.engine.isEmpty { object.traits.insert(.nonTransactional) }
             if table.engine == "MEMORY", table.hasRows { object.traits.insert(.memory) }
-            for trigger in rows[0][table.name, default: []] {
-                object.addDefinition(trigger)
-                object.bodies.append((trigger[2] ?? "", trigger[5] ?? ""))
-                object.triggerNames.append(trigger[4] ?? "")
+            for trigger in triggers[table.name, default: []] {
+                object.addDefinition(trigger.definition)
+                object.bodies.append((trigger.definition.text, trigger.sqlMode))
+                object.triggerNames.append(trigger.name)
                 object.traits.insert(.hasTrigger)
             }
-            for column in rows[1][table.name, default: []].map(TableDescription.Column.init) {
+            for column in defaults[table.name, default: []] {
                 object.mentions.append(Mentions(definition: column.defaultExpression, in: table.name.database))
                 if column.defaultExpression.contains("lastval(") { object.traits.insert(.readsLastValue) }
                 if column.defaultExpression.contains("connection_id()") { object.traits.insert(.readsConnectionID) }
@@ -204,9 +249,9 @@ package struct SchemaObject: Sendable {
                 if column.defaultExpression.contains("nextval(") { object.drawingColumns.append(column) }
             }
             if !object.drawingColumns.isEmpty { object.traits.insert(.drawsByDefault) }
-            for view in rows[2][table.name, default: []] {
+            for view in views[table.name, default: []] {
                 object.addDefinition(view)
-                object.bodies.append((view[2] ?? "", ""))
+                object.bodies.append((view.text, ""))
             }
             object.removeOwnCounts()
             return object.traits.isEmpty && object.mentions.isEmpty ? nil : object

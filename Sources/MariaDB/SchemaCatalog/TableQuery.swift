@@ -1,72 +1,4 @@
 import ClusterModel
-package import StatementGate
-
-/// A table, a view or a sequence, as `information_schema` describes it. A value that the server does not have is empty.
-package struct TableDescription: Sendable {
-    package struct Column: Sendable {
-        package let name: String
-        /// The type without its length and attributes, and with them.
-        package let type: String, fullType: String
-        package let characterSet: String, collation: String
-        package let defaultExpression: String
-        /// The expression of a generated column, `ROW START` or `ROW END`.
-        package let generation: String
-        /// A unique key on `NOT NULL` columns counts too, if the table has no primary key.
-        package let isInPrimaryKey: Bool
-        fileprivate let extra: String
-
-        package var isVirtual: Bool { extra.contains("VIRTUAL GENERATED") }
-        package var isStoredGenerated: Bool { extra.contains("STORED GENERATED") }
-        package var isAutoIncrement: Bool { extra.contains("auto_increment") }
-        package var isSetOnUpdate: Bool { extra.contains("on update") }
-
-        /// Reads a row of `TableQuery.columnsSQL`.
-        init(_ row: [String?]) {
-            let text: [String] = row.map { $0 ?? "" }
-            (name, type, fullType, characterSet, collation) = (text[2], text[3].lowercased(), text[4], text[5], text[6])
-            (defaultExpression, generation, isInPrimaryKey, extra) = (text[7], text[8], text[9] == "PRI", text[10])
-        }
-    }
-
-    package struct Index: Sendable {
-        package let name: String
-        /// `BTREE`, `HASH` and so on. A unique key that is too long for a B-tree is a hash.
-        package let type: String
-        package let columns: [String]
-        /// Whether it is unique, and its columns are `NOT NULL`.
-        package let identifiesRows: Bool
-        package let hasPrefix: Bool
-    }
-
-    package let name: ObjectName
-    /// `BASE TABLE`, `SYSTEM VERSIONED`, `VIEW` or `SEQUENCE`.
-    package let type: String
-    /// It is empty for a view, and for a table that is locked or damaged.
-    package let engine: String
-    package let isTransactional: Bool
-    /// These are the server's estimates.
-    package let rowCount: Int, bytes: Int
-    package let columns: [Column]
-    /// The primary key comes first.
-    package let indexes: [Index]
-
-    package var isVersioned: Bool { type == "SYSTEM VERSIONED" }
-    package var hasRows: Bool { type == "BASE TABLE" || isVersioned }
-
-    /// The columns in the form that `ColumnHazards` examines.
-    package var tableColumns: [TableColumn] {
-        columns.map { column in
-            let isIndexed: Bool = !column.generation.isEmpty && indexes.contains { $0.columns.contains(column.name) }
-            return TableColumn(
-                column.name,
-                type: column.type,
-                generation: column.generation,
-                isStored: column.isStoredGenerated,
-                isIndexed: isIndexed
-            )
-        }
-    }
-}
 
 /// The queries that describe tables. They join nothing on the server, which would take quadratic time, and MySQL
 /// answers them too.
@@ -77,75 +9,202 @@ package struct TableQuery: Sendable {
         case columns, indexes
     }
 
-    /// They must run with an empty `sql_mode`.
+    package static let loggedColumnParts: Set<Part> = [.columns, .indexes, .indexTypes]
+
+    /// Only the caller's conditions can depend on `sql_mode`, as a `Quoting.stringLiteral` does.
     package let statements: [String]
     private let parts: Set<Part>
 
     /// - Parameters:
     ///   - condition: SQL on `TABLE_SCHEMA` and `TABLE_NAME`. The server reads only the tables that meet it.
     ///   - columnCondition: SQL that selects some rows of `information_schema.COLUMNS`.
-    package init(where condition: String, _ parts: Set<Part>, columnCondition: String = "TRUE") {
+    ///   - markedColumns: SQL on the same rows, which sets `Column.isMarked`. Only the server can compare names in its
+    ///     own collation.
+    ///   - markedKeyParts: SQL on the rows of `information_schema.STATISTICS`, which sets `Index.isMarked`.
+    ///   - isForClientSession: makes the results independent of `character_set_results` and `sql_select_limit`.
+    package init(
+        where condition: String,
+        _ parts: Set<Part>,
+        columnCondition: String = "TRUE",
+        markedColumns: String = "FALSE",
+        markedKeyParts: String = "FALSE",
+        isForClientSession: Bool = false
+    ) {
+        var selects: [Select] = [TableRow.select(where: condition, withSizes: parts.contains(.sizes))]
+        if parts.contains(.columns) {
+            selects.append(ColumnRow.select(where: "\(condition) AND (\(columnCondition))", marked: markedColumns))
+        }
+        if parts.contains(.indexes) {
+            selects.append(
+                KeyPartRow.select(where: condition, withTypes: parts.contains(.indexTypes), marked: markedKeyParts)
+            )
+        }
         self.parts = parts
-        let tables: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, ENGINE, (SELECT TRANSACTIONS FROM information_schema.ENGINES \
-            e WHERE e.ENGINE = t.ENGINE), \
-            \(parts.contains(.sizes) ? "TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH" : "0, 0") FROM \
-            information_schema.TABLES t WHERE \(condition)
-            """
-        let indexes: String = """
-            SELECT TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, \(parts.contains(.indexTypes) ? "INDEX_TYPE" : "''"), \
-            COLUMN_NAME, NON_UNIQUE = 0 AND NULLABLE <> 'YES', SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
-            WHERE \(condition) ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX
-            """
-        statements =
-            [tables]
-            + (parts.contains(.columns) ? [Self.columnsSQL(where: "\(condition) AND (\(columnCondition))")] : [])
-            + (parts.contains(.indexes) ? [indexes] : [])
+        statements = selects.map { isForClientSession ? $0.clientSessionSQL : $0.sql }
     }
 
-    package init(_ name: ObjectName, _ parts: Set<Part>) {
-        self.init(where: SchemaScope.table(name).condition(), parts)
+    package init(_ name: ObjectName, _ parts: Set<Part>, columnCondition: String = "TRUE") {
+        self.init(where: SchemaScope.table(name).condition(), parts, columnCondition: columnCondition)
     }
 
-    static func columnsSQL(where condition: String) -> String {
-        """
-        SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, DATA_TYPE, COLUMN_TYPE, CHARACTER_SET_NAME, COLLATION_NAME, \
-        COLUMN_DEFAULT, GENERATION_EXPRESSION, COLUMN_KEY, EXTRA FROM information_schema.COLUMNS WHERE \(condition) \
-        ORDER BY ORDINAL_POSITION
-        """
-    }
-
-    /// - Parameter results: the rows of each of `statements`.
+    /// - Parameter results: the rows of each of `statements`. Further results are ignored.
     package func tables(in results: [[[String?]]]) -> [TableDescription] {
-        let columns: [ObjectName: [[String?]]] =
-            parts.contains(.columns) ? Dictionary(grouping: results[1], by: ObjectName.init) : [:]
-        let keyParts: [ObjectName: [[String?]]] =
-            parts.contains(.indexes) ? Dictionary(grouping: results.last ?? [], by: ObjectName.init) : [:]
-        return results[0].map { row in
-            let name: ObjectName = ObjectName(row)
-            return TableDescription(
-                name: name,
-                type: row[2] ?? "",
-                engine: row[3] ?? "",
-                isTransactional: row[4] == "YES",
-                rowCount: Int(row[5] ?? "") ?? 0,
-                bytes: Int(row[6] ?? "") ?? 0,
-                columns: columns[name, default: []].map(TableDescription.Column.init),
-                indexes: Self.indexes(keyParts[name, default: []][...])
+        var rest: ArraySlice<[[String?]]> = results[...]
+        let tables: [TableRow] = (rest.popFirst() ?? []).decode(TableRow.init)
+        let columnRows: [[String?]]? = parts.contains(.columns) ? rest.popFirst() : nil
+        let keyPartRows: [[String?]]? = parts.contains(.indexes) ? rest.popFirst() : nil
+        let columns: [ObjectName: [TableDescription.Column]] = Self.columns(in: columnRows ?? [])
+        let keyParts: [ObjectName: [KeyPartRow]] = Dictionary(
+            grouping: (keyPartRows ?? []).decode(KeyPartRow.init),
+            by: \.table
+        )
+        return tables.map { table in
+            TableDescription(
+                name: table.name,
+                type: table.type,
+                engine: table.engine,
+                isTransactional: table.isTransactional,
+                rowCount: table.rowCount,
+                bytes: table.bytes,
+                columns: columns[table.name, default: []],
+                indexes: Self.indexes(of: keyParts[table.name, default: []])
             )
         }
     }
 
-    private static func indexes(_ rows: ArraySlice<[String?]>) -> [TableDescription.Index] {
-        guard let first = rows.first else { return [] }
-        let own: ArraySlice<[String?]> = rows.prefix { $0[2] == first[2] }
-        let index: TableDescription.Index = TableDescription.Index(
-            name: first[2] ?? "",
-            type: first[3] ?? "",
-            columns: own.map { $0[4] ?? "" },
-            identifiesRows: own.allSatisfy { $0[5] == "1" },
-            hasPrefix: own.contains { $0[6] == "1" }
+    /// Returns the query for the columns of tables that have been listed already.
+    static func columnsSQL(where condition: String) -> String {
+        ColumnRow.select(where: condition, marked: "FALSE").sql
+    }
+
+    /// - Parameter rows: the result of `columnsSQL`.
+    static func columns(in rows: [[String?]]) -> [ObjectName: [TableDescription.Column]] {
+        Dictionary(grouping: rows.decode(ColumnRow.init), by: \.table).mapValues { $0.map(\.column) }
+    }
+
+    private static func indexes(of keyParts: [KeyPartRow]) -> [TableDescription.Index] {
+        var remaining: [String: [KeyPartRow]] = Dictionary(grouping: keyParts, by: \.indexName)
+        return keyParts.compactMap { first in
+            guard let own = remaining.removeValue(forKey: first.indexName) else { return nil }
+            return TableDescription.Index(
+                name: first.indexName,
+                type: first.indexType,
+                columns: own.map(\.column),
+                isUnique: first.isUnique,
+                identifiesRows: first.isUnique && !own.contains(where: \.isNullable),
+                hasPrefix: own.contains(where: \.isPrefix),
+                isMarked: own.contains(where: \.isMarked)
+            )
+        }
+    }
+}
+
+private struct Select {
+    let fields: [String]
+    /// The clauses after FROM.
+    let source: String
+
+    var sql: String { "SELECT \(fields.joined(separator: ", ")) FROM \(source)" }
+
+    var clientSessionSQL: String {
+        Select(fields: fields.map { "CAST((\($0)) AS BINARY)" }, source: "\(source) LIMIT \(Int32.max)").sql
+    }
+}
+
+private struct TableRow {
+    let name: ObjectName
+    let type: String
+    let engine: String
+    let isTransactional: Bool
+    let rowCount: Int
+    let bytes: Int
+
+    static func select(where condition: String, withSizes: Bool) -> Select {
+        let transactions: String = "(SELECT TRANSACTIONS FROM information_schema.ENGINES e WHERE e.ENGINE = t.ENGINE)"
+        let sizes: [String] = withSizes ? ["TABLE_ROWS", "DATA_LENGTH + INDEX_LENGTH"] : ["0", "0"]
+        return Select(
+            fields: ["TABLE_SCHEMA", "TABLE_NAME", "TABLE_TYPE", "ENGINE", transactions] + sizes,
+            source: "information_schema.TABLES t WHERE \(condition)"
         )
-        return [index] + indexes(rows.dropFirst(own.count))
+    }
+
+    init(_ row: inout RowReader) {
+        name = ObjectName(&row)
+        type = row.text()
+        engine = row.text()
+        isTransactional = row.text() == "YES"
+        rowCount = row.number() ?? 0
+        bytes = row.number() ?? 0
+    }
+}
+
+private struct ColumnRow {
+    let table: ObjectName
+    let column: TableDescription.Column
+
+    static func select(where condition: String, marked: String) -> Select {
+        Select(
+            fields: [
+                "TABLE_SCHEMA", "TABLE_NAME", "COLUMN_NAME", "ORDINAL_POSITION", "DATA_TYPE", "COLUMN_TYPE",
+                "CHARACTER_MAXIMUM_LENGTH", "CHARACTER_OCTET_LENGTH", "CHARACTER_SET_NAME", "COLLATION_NAME",
+                "COLUMN_DEFAULT", "GENERATION_EXPRESSION", "COLUMN_KEY", "EXTRA", marked,
+            ],
+            source: "information_schema.COLUMNS WHERE \(condition) ORDER BY ORDINAL_POSITION"
+        )
+    }
+
+    init(_ row: inout RowReader) {
+        table = ObjectName(&row)
+        column = TableDescription.Column(
+            name: row.text(),
+            position: row.number() ?? 0,
+            type: row.text().lowercased(),
+            fullType: row.text(),
+            characterCountMax: row.number() ?? 0,
+            bytesMax: row.number() ?? 0,
+            characterSet: row.text(),
+            collation: row.text(),
+            defaultExpression: row.text(),
+            generation: row.text(),
+            isInPrimaryKey: row.text() == "PRI",
+            extra: row.text(),
+            isMarked: row.flag()
+        )
+    }
+}
+
+/// One column of an index.
+private struct KeyPartRow {
+    let table: ObjectName
+    let indexName: String
+    let indexType: String
+    let column: String
+    let isUnique: Bool
+    let isNullable: Bool
+    let isPrefix: Bool
+    let isMarked: Bool
+
+    static func select(where condition: String, withTypes: Bool, marked: String) -> Select {
+        Select(
+            fields: [
+                "TABLE_SCHEMA", "TABLE_NAME", "INDEX_NAME", withTypes ? "INDEX_TYPE" : "''", "COLUMN_NAME",
+                "NON_UNIQUE = 0", "NULLABLE = 'YES'", "SUB_PART IS NOT NULL", marked,
+            ],
+            source: """
+                information_schema.STATISTICS WHERE \(condition) ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, \
+                SEQ_IN_INDEX
+                """
+        )
+    }
+
+    init(_ row: inout RowReader) {
+        table = ObjectName(&row)
+        indexName = row.text()
+        indexType = row.text()
+        column = row.text()
+        isUnique = row.flag()
+        isNullable = row.flag()
+        isPrefix = row.flag()
+        isMarked = row.flag()
     }
 }

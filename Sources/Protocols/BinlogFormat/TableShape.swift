@@ -1,5 +1,3 @@
-import ClusterModel
-
 /// The number and the types of a table's columns, as a table map states them for the rows that follow it.
 ///
 /// A replica assigns a row's values to columns by position, and accepts a table with more or fewer columns. It would
@@ -35,45 +33,22 @@ package struct TableShape: Hashable, Sendable {
     /// The tables of the `mysql` database differ between series of MariaDB by design.
     package var isSystemTable: Bool { name.database == "mysql" }
 
-    /// A query for `difference(from:)`. It must run with an empty `sql_mode`, and has no rows if the table does not
-    /// exist.
-    ///
-    /// It adds the columns that `information_schema` hides: the implicit period of a system-versioned table, and the
-    /// hash of a long unique key.
-    package var columnsSQL: String {
-        let table: String =
-            """
-            TABLE_SCHEMA = \(Quoting.stringLiteral(name.database)) AND TABLE_NAME = \
-            \(Quoting.stringLiteral(name.table))
-            """
-        return """
-            SELECT name, type FROM (SELECT ORDINAL_POSITION AS place, COLUMN_NAME AS name, CONCAT(DATA_TYPE) AS type \
-            FROM information_schema.COLUMNS WHERE \(table) UNION ALL SELECT 10000, name, 'timestamp' FROM (SELECT \
-            'row_start' AS name UNION ALL SELECT 'row_end') AS period_columns WHERE EXISTS (SELECT 1 FROM \
-            information_schema.TABLES WHERE \(table) AND TABLE_TYPE = 'SYSTEM VERSIONED') AND NOT EXISTS (SELECT 1 \
-            FROM information_schema.COLUMNS WHERE \(table) AND GENERATION_EXPRESSION = 'ROW START') UNION ALL SELECT \
-            20000, INDEX_NAME, 'bigint' FROM information_schema.STATISTICS WHERE \(table) AND INDEX_TYPE = 'HASH' AND \
-            SEQ_IN_INDEX = 1 AND NOT EXISTS (SELECT 1 FROM information_schema.TABLES WHERE \(table) AND ENGINE = \
-            'MEMORY')) AS all_columns ORDER BY place
-            """
-    }
-
     /// Returns a clause that names the table and its difference, or nil if it has this shape. A missing table is left
     /// to the server's own error.
     ///
-    /// - Parameter columns: the rows of `columnsSQL`.
-    package func difference(from columns: [[String?]]) -> String? {
+    /// - Parameter columns: the table's columns, including the hidden ones. A missing table has none.
+    package func difference(from columns: [(name: String, type: String)]) -> String? {
         guard !columns.isEmpty else { return nil }
         let table: String = "table \(name.database).\(name.table)"
         let logged: String = "the logged rows have \(typeCodes.count) (\(typeList))"
         guard columns.count == typeCodes.count else { return "\(table) has \(columns.count) columns, but \(logged)" }
         for (column, code) in zip(columns, typeCodes) {
-            let type: String = column[1] ?? ""
+            let type: String = column.type
             // The server itself compares the types of plugins, such as UUID.
             guard let known = Self.types.first(where: { $0.names.contains(type) }), !known.codes.contains(code) else {
                 continue
             }
-            return "column \(column[0] ?? "") of \(table) is \(type), but \(Self.typeName(code)) in the logged rows"
+            return "column \(column.name) of \(table) is \(type), but \(Self.typeName(code)) in the logged rows"
         }
         return nil
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import Digests
 import EventLoop
 import MariaDBConnector
@@ -72,6 +73,6 @@ struct AccountDefinition: Equatable {
     }
 
     private func lines(_ sql: String) async throws(DatabaseError) -> [String] {
-        try await connection.result(of: sql).rows.compactMap { $0[0] }
+        try await connection.result(of: sql).rows.firstColumn
     }
 }

@@ -109,7 +109,10 @@ package final class Authenticator {
             "SELECT Priv, Host FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))"
         ) { [self] result in
             guard case .success(let found) = result else { return done(nil) }
-            let entries = AccountEntries(found.rows.compactMap { $0[0] }, hosts: found.rows.compactMap { $0[1] })
+            let accounts: [(privileges: String, host: String)] = found.rows.decode {
+                (privileges: $0.text(), host: $0.text())
+            }
+            let entries: AccountEntries = AccountEntries(accounts.map(\.privileges), hosts: accounts.map(\.host))
             accountCache.store(entries, of: user, age: age)
             done(entries)
         }

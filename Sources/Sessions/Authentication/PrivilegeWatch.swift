@@ -1,3 +1,4 @@
+import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 
@@ -22,7 +23,7 @@ package import MariaDBConnector
     private let privilegeGeneration: PrivilegeGeneration
     /// A dedicated connection, so that a lock on the grant tables delays no other query.
     package let connection: ControlConnection
-    private var lastChecksums: [[String?]]?
+    private var lastChecksums: [NamedValue]?
     private var definitions: [ObjectIdentifier: AccountDefinition] = [:]
     private var hasReadChecksums: Bool = false
     private var timer: TimerID?
@@ -78,7 +79,9 @@ package import MariaDBConnector
             privilegeGeneration.watchedAccounts.filter { definitions[ObjectIdentifier($0)] == nil }
         )
         let flushes: [[String?]] = (try? await connection.result(of: Self.flushCountQuery))?.rows ?? []
-        let new: [[String?]]? = (try? await connection.result(of: Self.checksumQuery)).map { flushes + $0.rows }
+        let new: [NamedValue]? = (try? await connection.result(of: Self.checksumQuery)).map {
+            (flushes + $0.rows).namedValues
+        }
         let hasChanged: Bool = new == nil || new != lastChecksums
         if hasChanged {
             invalidatesAtNextTick = hasReadChecksums

@@ -33,6 +33,16 @@ import Testing
         for module in pure { #expect(module.dependencies.isSubset(of: pure.map(\.name)), "\(module.name)") }
     }
 
+    @Test func `only TableQuery reads columns and keys from the catalog`() {
+        let readers = Module.shipped.flatMap(\.files).filter { file in
+            file.lines.contains { line in
+                let isComment = line.utf8.drop { $0 == UInt8(ascii: " ") }.starts(with: "//".utf8)
+                return !isComment && ["COLUMNS", "STATISTICS"].contains { line.contains("information_schema." + $0) }
+            }
+        }
+        #expect(readers.map(\.name) == ["TableQuery"])
+    }
+
     @Test func `administration SQL stays in LocalDatabase`() {
         let statement =
             /"(SET (GLOBAL|SESSION)(?!")|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/

@@ -63,6 +63,9 @@ package struct QualifiedName: Hashable, Codable, Sendable, CustomStringConvertib
         self.table = table
     }
 
+    /// Reads two fields.
+    package init(row: inout RowReader) { self.init(database: row.text(), table: row.text()) }
+
     package var description: String { database + "." + table }
     package var quoted: String { Quoting.identifier(database) + "." + Quoting.identifier(table) }
 }

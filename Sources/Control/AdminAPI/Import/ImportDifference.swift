@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Something in which the cluster is not its source.
 package struct ImportDifference: Equatable, Codable, Sendable {
     /// The object and its aspect, with colons between the parts, as in `shop.orders:column:total`.
@@ -13,7 +15,8 @@ package struct ImportDifference: Equatable, Codable, Sendable {
 
     package init?(row: [String]) {
         guard row.count == 3 else { return nil }
-        self.init(row[0], source: row[1], cluster: row[2])
+        var fields: RowReader = RowReader(row)
+        self.init(fields.text(), source: fields.text(), cluster: fields.text())
     }
 
     package var row: [String] { [name, source, cluster] }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Something that would hinder an import, with its fix.
 package struct ImportFinding: Equatable, Codable, Sendable {
     /// An obstacle prevents the import. A warning does not.
@@ -21,7 +23,9 @@ package struct ImportFinding: Equatable, Codable, Sendable {
     /// A severity of a later release counts as a warning.
     package init?(row: [String]) {
         guard row.count == Self.columns.count else { return nil }
-        self.init(Severity(rawValue: row[0]) ?? .warning, check: row[1], message: row[2], fix: row[3])
+        var fields: RowReader = RowReader(row)
+        let severity: Severity = Severity(rawValue: fields.text()) ?? .warning
+        self.init(severity, check: fields.text(), message: fields.text(), fix: fields.text())
     }
 
     package var row: [String] { [severity.rawValue, check, message, fix] }

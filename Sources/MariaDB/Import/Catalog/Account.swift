@@ -59,13 +59,13 @@ struct Account: Equatable, Sendable {
             (User, Host)
             """
             : "'N', plugin, UNIX_TIMESTAMP(password_last_changed) FROM mysql.user"
-        return try server.textRows("SELECT User, Host, \(rest) ORDER BY 3 DESC, 1, 2").map { row in
+        return try server.textRows("SELECT User, Host, \(rest) ORDER BY 3 DESC, 1, 2").decode { row in
             Account(
-                user: row[0],
-                host: row[1],
-                isRole: row[2] == "Y",
-                plugin: row[3],
-                passwordTime: Int(row[4]).flatMap { $0 > 0 ? $0 : nil }
+                user: row.text(),
+                host: row.text(),
+                isRole: row.text() == "Y",
+                plugin: row.text(),
+                passwordTime: Int(row.text()).flatMap { $0 > 0 ? $0 : nil }
             )
         }
     }
@@ -105,14 +105,18 @@ struct Account: Equatable, Sendable {
         var losses: [Loss] = []
         for table in ["db", "tables_priv", "procs_priv"] {
             // Each of these tables begins with the columns Host, Db and User.
-            for row in try source.textRows("SELECT * FROM mysql.\(table)") {
-                let owner: Account? = imported.first { $0.user == row[2] && $0.host == row[0] }
-                let isEmpty: Bool = table == "db" && !row.dropFirst(3).contains("Y")
+            for fields in try source.textRows("SELECT * FROM mysql.\(table)") {
+                var row: RowReader = RowReader(fields)
+                let host: String = row.text()
+                let database: String = row.text()
+                let user: String = row.text()
+                let owner: Account? = imported.first { $0.user == user && $0.host == host }
+                let isEmpty: Bool = table == "db" && !row.rest.contains("Y")
                 guard isEmpty ? owner?.isReserved != true : owner == nil else { continue }
-                let subject: String = "A row of mysql.\(table) for \(row[2])@\(row[0]) and the database \(row[1])"
+                let subject: String = "A row of mysql.\(table) for \(user)@\(host) and the database \(database)"
                 losses.append(
                     Loss(
-                        "\(row[2])@\(row[0]):unlisted-\(table):\(row[1])",
+                        "\(user)@\(host):unlisted-\(table):\(database)",
                         of: "a row of mysql.\(table)",
                         subject
                             + (isEmpty

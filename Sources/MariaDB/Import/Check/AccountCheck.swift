@@ -130,13 +130,15 @@ struct AccountCheck {
                 SELECT \(database), \(object), DEFINER FROM information_schema.\(view) WHERE \
                 \(Table.isImported(database)) AND \(condition)
                 """
-            for row in try source.textRows(sql) where missing.contains(row[2]) {
+            let objects: [(name: QualifiedName, definer: String)] = try source.textRows(sql).decode {
+                (name: QualifiedName(row: &$0), definer: $0.text())
+            }
+            for (name, definer) in objects where missing.contains(definer) {
                 findings.add(
                     .obstacle,
                     "definer",
                     """
-                    The \(kind) \(Quoting.identifier(row[0])).\(Quoting.identifier(row[1])) runs as \(row[2]), an \
-                    account that is not imported.
+                    The \(kind) \(name.quoted) runs as \(definer), an account that is not imported.
                     """,
                     "Create it again with DEFINER=root@localhost, or with an account of the application."
                 )

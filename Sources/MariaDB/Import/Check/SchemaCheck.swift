@@ -2,6 +2,7 @@ import AdminAPI
 import BlockingClient
 import ByteCoding
 import ClusterModel
+import SchemaCatalog
 import SystemIO
 
 /// The part of a check that concerns tables and programs.
@@ -39,15 +40,20 @@ struct SchemaCheck {
     }
 
     func run(_ cluster: TargetCluster, mayRead: Bool) throws(OperationFailure) {
-        let tables: [Table] = try Table.all(on: source)
+        let parts: Set<TableQuery.Part> =
+            source.isMariaDB ? [.sizes, .columns, .indexes, .indexTypes] : [.sizes, .columns]
+        let described: [TableDescription] = try source.tables(
+            TableQuery(where: Table.isImported("TABLE_SCHEMA"), parts)
+        )
+        let tables: [Table] = Table.all(among: described)
         check(tables)
         if mayRead { try checkDefinitions(tables) }
-        try checkCollations()
+        checkCollations(described)
         if source.isMariaDB {
             try checkCascades(into: tables.filter { !$0.period.isEmpty })
-            try checkHashKeys()
+            try checkHashKeys(described)
         } else {
-            try checkMembers()
+            checkMembers(described)
         }
         // The master holds the tables and their binlog, and a slave the tables and its journal.
         let neededMiB = tables.reduce(0) { $0 + $1.bytes } >> 19
@@ -102,14 +108,10 @@ struct SchemaCheck {
         }
     }
 
-    private func checkCollations() throws(OperationFailure) {
-        let collations = try source.textColumn(
-            """
-            SELECT DISTINCT COLLATION_NAME FROM information_schema.COLUMNS WHERE COLLATION_NAME IS NOT NULL AND \
-            \(Table.isImported("TABLE_SCHEMA"))
-            """
-        )
-        for collation in collations {
+    private func checkCollations(_ tables: [TableDescription]) {
+        var checked: Set<String> = []
+        for collation in tables.flatMap({ $0.columns.map(\.collation) }) where !collation.isEmpty {
+            guard checked.insert(collation).inserted else { continue }
             let mapped = Conversion.collation(collation)
             let fix =
                 """
@@ -129,13 +131,12 @@ struct SchemaCheck {
         }
     }
 
-    private func checkMembers() throws(OperationFailure) {
-        let suspects: [String] = try source.textColumn(
-            """
-            SELECT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) FROM information_schema.COLUMNS \
-            WHERE CHARACTER_SET_NAME = 'utf8mb4' AND COLUMN_TYPE LIKE '%?%' AND \(Table.isImported("TABLE_SCHEMA"))
-            """
-        )
+    private func checkMembers(_ tables: [TableDescription]) {
+        let suspects: [String] = tables.flatMap { table in
+            table.columns.filter { $0.characterSet == "utf8mb4" && $0.fullType.utf8.contains(UInt8(ascii: "?")) }.map {
+                "\(table.name.database).\(table.name.name).\($0.name)"
+            }
+        }
         for name in suspects {
             findings.add(
                 .warning,
@@ -148,13 +149,13 @@ struct SchemaCheck {
 
     private func checkCascades(into versioned: [Table]) throws(OperationFailure) {
         guard !versioned.isEmpty else { return }
-        let children: [[String]] = try source.textRows(
+        let children: [QualifiedName] = try source.textRows(
             """
             SELECT CONSTRAINT_SCHEMA, TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS \
             WHERE DELETE_RULE NOT IN ('RESTRICT', 'NO ACTION') OR UPDATE_RULE NOT IN ('RESTRICT', 'NO ACTION')
             """
-        )
-        for table in versioned where children.contains([table.database, table.name]) {
+        ).decode(QualifiedName.init(row:))
+        for table in versioned where children.contains(table.qualifiedName) {
             findings.add(
                 .warning,
                 "cascade",
@@ -169,13 +170,10 @@ struct SchemaCheck {
     }
 
     /// The ALTER TABLE with which `Counters` corrects a counter turns a short hash key into a B-tree.
-    private func checkHashKeys() throws(OperationFailure) {
-        let hashed: [QualifiedName] = try source.textRows(
-            """
-            SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE INDEX_TYPE = 'HASH' AND \
-            \(Table.isImported("TABLE_SCHEMA"))
-            """
-        ).map { QualifiedName(database: $0[0], table: $0[1]) }
+    private func checkHashKeys(_ tables: [TableDescription]) throws(OperationFailure) {
+        let hashed: [QualifiedName] = tables.filter { $0.indexes.contains { $0.type == "HASH" } }.map {
+            QualifiedName(database: $0.name.database, table: $0.name.name)
+        }
         let hasCounter: String =
             "SELECT AUTO_INCREMENT IS NOT NULL AND ENGINE <> 'MEMORY' FROM information_schema.TABLES"
         for table in hashed where try source.textValue("\(hasCounter) WHERE \(table.catalogCondition)") == "1" {

@@ -207,11 +207,18 @@ struct SourceCheck {
             SELECT name, 'loadable function' FROM mysql.func UNION SELECT Server_name, 'foreign server' FROM \
             mysql.servers
             """
-        return Set(try source.textRows(sql)).subtracting(try target.textRows(sql)).sorted { $0[0] < $1[0] }.map { row in
+        struct ServerObject: Hashable {
+            let name: String
+            let kind: String
+        }
+        func objects(on server: BlockingConnection) throws(OperationFailure) -> Set<ServerObject> {
+            Set(try server.textRows(sql).decode { ServerObject(name: $0.text(), kind: $0.text()) })
+        }
+        return try objects(on: source).subtracting(objects(on: target)).sorted { $0.name < $1.name }.map { object in
             Loss(
-                "\(row[0]):\(row[1].replacing(" ", with: "-"))",
-                of: "this \(row[1])",
-                "The import leaves out the \(row[1]) \(row[0]).",
+                "\(object.name):\(object.kind.replacing(" ", with: "-"))",
+                of: "this \(object.kind)",
+                "The import leaves out the \(object.kind) \(object.name).",
                 fix: "Create it after the cutover, if the application needs it."
             )
         }

@@ -38,8 +38,7 @@ struct TargetCluster: Sendable {
     func sessionVariables() throws(OperationFailure) -> [String: String] {
         do throws(CommandConnection.Failure) {
             let node: CommandConnection = try .open(NodeAccess(.dataDirectory(settings.dataDirectory)))
-            let rows: [[String?]] = try node.request("SHOW SESSION VARIABLES").rows
-            return Dictionary(rows.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
+            return try node.request("SHOW SESSION VARIABLES").rows.valuesByName
         } catch { throw .transient("the master does not tell a session's settings: \(error.reason)") }
     }
 

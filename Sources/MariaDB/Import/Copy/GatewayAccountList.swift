@@ -13,14 +13,20 @@ enum GatewayAccountList {
         )
     }
 
-    /// Each row has the user, the copy's host and the original's host.
-    static func rows(on connection: BlockingConnection) throws(OperationFailure) -> [[String]] {
-        try connection.textRowsIfPresent("SELECT user, address, original_host FROM ddbnode.gateway_accounts")
+    struct Entry {
+        let copy: Account
+        let originalHost: String
+    }
+
+    static func entries(on connection: BlockingConnection) throws(OperationFailure) -> [Entry] {
+        try connection.textRowsIfPresent("SELECT user, address, original_host FROM ddbnode.gateway_accounts").decode {
+            Entry(copy: Account(user: $0.text(), host: $0.text(), isRole: false, plugin: ""), originalHost: $0.text())
+        }
     }
 
     /// A copy is listed before it is created, so read the accounts first.
     static func copies(on connection: BlockingConnection) throws(OperationFailure) -> [Account] {
-        try rows(on: connection).map { Account(user: $0[0], host: $0[1], isRole: false, plugin: "") }
+        try entries(on: connection).map(\.copy)
     }
 
     static func add(_ original: Account, at address: String, on connection: BlockingConnection) throws(OperationFailure)
@@ -32,6 +38,6 @@ enum GatewayAccountList {
     }
 
     static func empty(on connection: BlockingConnection) throws(OperationFailure) {
-        if try !rows(on: connection).isEmpty { try connection.run("DELETE FROM ddbnode.gateway_accounts") }
+        if try !entries(on: connection).isEmpty { try connection.run("DELETE FROM ddbnode.gateway_accounts") }
     }
 }

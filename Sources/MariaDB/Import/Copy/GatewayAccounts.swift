@@ -77,12 +77,13 @@ struct GatewayAccounts {
     func renew() throws(OperationFailure) -> [ImportFinding] {
         let all: [Account] = try Account.list(on: connection)
         var findings: [ImportFinding] = []
-        for row in try GatewayAccountList.rows(on: connection)
-        where all.contains(where: { [$0.user, $0.host] == [row[0], row[1]] }) {
-            if let original = all.first(where: { [$0.user, $0.host] == [row[0], row[2]] }) {
-                findings += try copy(original, to: row[1])
+        for entry in try GatewayAccountList.entries(on: connection) {
+            let namesakes: [Account] = all.filter { $0.user == entry.copy.user }
+            guard namesakes.contains(where: { $0.host == entry.copy.host }) else { continue }
+            if let original = namesakes.first(where: { $0.host == entry.originalHost }) {
+                findings += try copy(original, to: entry.copy.host)
             } else {
-                try connection.run(Account(user: row[0], host: row[1], isRole: false, plugin: "").dropSQL)
+                try connection.run(entry.copy.dropSQL)
             }
         }
         return findings

@@ -58,6 +58,6 @@ enum ImportedObjects {
     }
 
     private static func settings(on target: BlockingConnection) throws(OperationFailure) -> [String] {
-        try target.textRowsIfPresent("SELECT name FROM ddbnode.settings").map { $0[0] }
+        try target.textRowsIfPresent("SELECT name FROM ddbnode.settings").decode { $0.text() }
     }
 }

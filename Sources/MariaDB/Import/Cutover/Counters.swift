@@ -9,10 +9,12 @@ import ClusterModel
 enum Counters {
     private struct Counter: Sendable {
         /// A sequence has the values of its row.
-        let values: [String]
+        var values: [String]
         let isSequence: Bool
         let tableBytes: Int
         let options: String
+
+        var next: String { values.first ?? "" }
     }
 
     /// The server rebuilds a table with a long unique key to change its counter. Writes must not wait for a larger one.
@@ -53,7 +55,7 @@ enum Counters {
         for (name, counter) in differing {
             if counter.isSequence {
                 try store(counter.values, in: name, on: target)
-            } else if let next = UInt64(counter.values[0]) {
+            } else if let next = UInt64(counter.next) {
                 let algorithm: String = counter.tableBytes > rebuiltBytesMax ? ", ALGORITHM=NOCOPY" : ""
                 let limits: String = "SET STATEMENT lock_wait_timeout=1, system_versioning_alter_history=KEEP FOR"
                 // The server drops this option from a table unless the statement repeats it.
@@ -66,10 +68,13 @@ enum Counters {
         ours = try read(on: target)
         return differing.compactMap { name, counter in
             let values: [String] = ours[name]?.values ?? [Catalog.absent]
+            let next: String = values.first ?? ""
+            let ourNumber: UInt64 = UInt64(next) ?? 0
+            let theirNumber: UInt64 = UInt64(counter.next) ?? .max
             // InnoDB keeps a counter above the greatest value of its column, which another engine may not have done.
-            let isAhead: Bool = !counter.isSequence && UInt64(values[0]) ?? 0 > UInt64(counter.values[0]) ?? .max
+            let isAhead: Bool = !counter.isSequence && ourNumber > theirNumber
             return values == counter.values || isAhead
-                ? nil : ImportDifference("\(name):next-value", source: counter.values[0], cluster: values[0])
+                ? nil : ImportDifference("\(name):next-value", source: counter.next, cluster: next)
         }
     }
 
@@ -82,17 +87,20 @@ enum Counters {
             (AUTO_INCREMENT IS NOT NULL OR TABLE_TYPE = 'SEQUENCE')
             """
         )
-        for row in rows {
-            let name: QualifiedName = QualifiedName(database: row[0], table: row[1])
-            let isSequence: Bool = row[2] == "SEQUENCE"
-            let values: [String] =
-                isSequence ? try server.textRows("SELECT * FROM \(name.quoted)").first ?? [""] : [row[3]]
-            counters[name] = Counter(
-                values: values,
+        let listed: [(QualifiedName, Counter)] = rows.decode { row in
+            let name: QualifiedName = QualifiedName(row: &row)
+            let isSequence: Bool = row.text() == "SEQUENCE"
+            let counter: Counter = Counter(
+                values: [row.text()],
                 isSequence: isSequence,
-                tableBytes: Int(row[4]) ?? 0,
-                options: row[5]
+                tableBytes: row.number() ?? 0,
+                options: row.text()
             )
+            return (name, counter)
+        }
+        for (name, var counter) in listed {
+            if counter.isSequence { counter.values = try server.textRows("SELECT * FROM \(name.quoted)").first ?? [""] }
+            counters[name] = counter
         }
         return counters
     }

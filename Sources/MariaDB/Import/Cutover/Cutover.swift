@@ -168,14 +168,26 @@ struct Cutover {
     /// The import's account has created the roles. The cluster's own accounts get those that their namesakes administer
     /// on the source.
     private func handOverRoles(_ source: BlockingConnection) throws(OperationFailure) {
-        let sql = "SELECT Role, User, Host FROM mysql.roles_mapping WHERE Admin_option = 'Y'"
-        let missing = Set(try source.textRows(sql)).subtracting(try record.connection.textRows(sql))
+        struct Administration: Hashable {
+            let role: String
+            let user: String
+            let host: String
+        }
+        func administrations(on server: BlockingConnection) throws(OperationFailure) -> Set<Administration> {
+            let sql: String = "SELECT Role, User, Host FROM mysql.roles_mapping WHERE Admin_option = 'Y'"
+            return Set(
+                try server.textRows(sql).decode { Administration(role: $0.text(), user: $0.text(), host: $0.text()) }
+            )
+        }
+        let missing: Set<Administration> = try administrations(on: source).subtracting(
+            administrations(on: record.connection)
+        )
         let existing = record.list(.existing)
         let target = try cluster.connectForAccounts(creatingOn: record.connection)
         for account in try Account.list(on: record.connection)
         where existing.contains(ImportedObjects.key(of: account)) && !account.user.hasPrefix("ddbnode_") {
-            for row in missing where [row[1], row[2]] == [account.user, account.host] {
-                try? target.run("GRANT \(Quoting.identifier(row[0])) TO \(account.quotedName) WITH ADMIN OPTION")
+            for grant in missing where grant.user == account.user && grant.host == account.host {
+                try? target.run("GRANT \(Quoting.identifier(grant.role)) TO \(account.quotedName) WITH ADMIN OPTION")
             }
         }
     }

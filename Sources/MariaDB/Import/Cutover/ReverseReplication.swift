@@ -82,7 +82,14 @@ struct ReverseReplication {
         effect: String, fix: String
     )? {
         guard let hosts = try? source.textRows("SHOW SLAVE HOSTS"), !hosts.isEmpty else { return nil }
-        let replicas: String = "the source's replicas (\(hosts.map { "\($0[1]):\($0[2])" }.joined(separator: ", ")))"
+        let addresses: [String] = hosts.decode { row in
+            // This is the server ID.
+            row.skip()
+            let host: String = row.text()
+            let port: String = row.text()
+            return "\(host):\(port)"
+        }
+        let replicas: String = "the source's replicas (\(addresses.joined(separator: ", ")))"
         guard variables["log_slave_updates"] == "ON" else {
             return (
                 "\(replicas) lack the cluster's writes, because the source does not log them",
@@ -170,10 +177,11 @@ struct ReverseReplication {
 
     /// Points a source that has lost its node at the current master.
     static func redirect(_ source: BlockingConnection, to cluster: TargetCluster) throws(OperationFailure) {
-        // These are Master_Host, Master_Port and Slave_IO_Running.
-        guard let address = cluster.settings.mysqlAddress, let row = try source.textRows("SHOW SLAVE STATUS").first,
-            row.count > 10, row[10] == "Connecting", [row[1], row[3]] != [address.host, "\(address.port)"]
-        else { return }
+        guard let address = cluster.settings.mysqlAddress, let threads = try ReplicaThreads.read(on: source) else {
+            return
+        }
+        let followsMaster: Bool = threads.masterHost == address.host && threads.masterPort == "\(address.port)"
+        guard threads.receiverState == "Connecting", !followsMaster else { return }
         try source.run(
             "STOP SLAVE",
             "CHANGE MASTER TO MASTER_HOST=\(Quoting.stringLiteral(address.host)), MASTER_PORT=\(address.port)",
@@ -183,17 +191,14 @@ struct ReverseReplication {
 
     /// Returns nil while the source replicates.
     static func problem(of source: BlockingConnection) throws(OperationFailure) -> String? {
-        // These are Slave_IO_Running, Slave_SQL_Running, Last_IO_Errno and Last_SQL_Errno, each error before its
-        // message.
-        guard let row = try source.textRows("SHOW SLAVE STATUS").first, row.count > 37 else {
-            return "its replication has been reset"
-        }
-        guard row[10] != "Yes" || row[11] != "Yes" else { return nil }
-        let error: Int = row[36] == "0" ? 34 : 36
+        guard let threads = try ReplicaThreads.read(on: source) else { return "its replication has been reset" }
+        guard threads.receiverState != "Yes" || threads.applierState != "Yes" else { return nil }
+        let error: ReplicaThreads.LastError =
+            threads.applierError.number == "0" ? threads.receiverError : threads.applierError
         // The statement that may follow the message can contain a password.
-        let message: Substring = row[error + 1].split(separator: ". Query: ").first?.prefix(300) ?? ""
+        let message: Substring = error.message.split(separator: ". Query: ").first?.prefix(300) ?? ""
         return "its replication does not run"
-            + (row[error] == "0" ? "; run START SLAVE there" : ": \(message) (error \(row[error]))")
+            + (error.number == "0" ? "; run START SLAVE there" : ": \(message) (error \(error.number))")
     }
 
     /// Waits until the cluster's running writes have ended and the source has applied them all. The cluster must refuse

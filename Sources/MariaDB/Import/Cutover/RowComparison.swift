@@ -6,7 +6,7 @@ import Synchronization
 final class RowComparison: Sendable {
     /// A table that DDL has changed meanwhile has no entry.
     typealias Outcome = [QualifiedName: [ImportDifference]]
-    private typealias Checksums = [[String]]
+    private typealias Checksums = [Table.Checksum]
 
     private let tables: [Table]
     private let snapshot: SourceSnapshot
@@ -60,30 +60,29 @@ final class RowComparison: Sendable {
             try target.run("ROLLBACK TO SAVEPOINT start")
             guard let theirs, let ours else { continue }
             // If the current rows differ, their times do too.
-            let index: Int? = theirs.indices.first { theirs[$0] != ours[$0] }
-            outcome[table.qualifiedName] =
-                index.map { index in
-                    let sides: [String] = [theirs[index], ours[index]].map {
-                        "\($0[0]) rows with the checksum \($0[1].isEmpty ? "0" : $0[1])"
-                    }
-                    return [
-                        ImportDifference(
-                            "\(table.qualifiedName):\(index == 0 ? "rows" : "history")",
-                            source: sides[0],
-                            cluster: sides[1]
-                        )
-                    ]
-                } ?? []
+            guard let (index, sums) = zip(theirs, ours).enumerated().first(where: { $1.0 != $1.1 }) else {
+                outcome[table.qualifiedName] = []
+                continue
+            }
+            let name: String = "\(table.qualifiedName):\(index == 0 ? "rows" : "history")"
+            outcome[table.qualifiedName] = [
+                ImportDifference(name, source: Self.describe(sums.0), cluster: Self.describe(sums.1))
+            ]
         }
         return outcome
+    }
+
+    private static func describe(_ checksum: Table.Checksum) -> String {
+        "\(checksum.rowCount) rows with the checksum \(checksum.sum.isEmpty ? "0" : checksum.sum)"
     }
 
     /// Returns nil if the server does not have the table in this form.
     private static func checksums(of table: Table, on server: BlockingConnection) throws(OperationFailure) -> Checksums?
     {
         do throws(OperationFailure) {
-            return try server.textRows(
-                [table.checksumSQL(), table.historyChecksumSQL].compactMap(\.self).joined(separator: " UNION ALL ")
+            return try Table.Checksum.read(
+                [table.checksumSQL(), table.historyChecksumSQL].compactMap(\.self).joined(separator: " UNION ALL "),
+                on: server
             )
         } catch {
             guard error.isFromChangedTable else {

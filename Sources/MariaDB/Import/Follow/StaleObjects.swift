@@ -16,9 +16,11 @@ final class StaleObjects {
     init(_ cluster: TargetCluster, _ record: ImportRecord) throws(OperationFailure) {
         self.cluster = cluster
         self.record = record
-        tables = Set(record.rows(.staleTables).map { QualifiedName(database: $0[0], table: $0[1]) })
-        for row in record.rows(.readPositions) {
-            readPositions[QualifiedName(database: row[0], table: row[1])] = SourcePosition(row[2])
+        tables = Set(record.rows(.staleTables).decode(QualifiedName.init(row:)))
+        for fields in record.rows(.readPositions) {
+            var row: RowReader = RowReader(fields)
+            let table: QualifiedName = QualifiedName(row: &row)
+            readPositions[table] = SourcePosition(row.text())
         }
         try drop(tables)
     }
@@ -81,7 +83,7 @@ final class StaleObjects {
             SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_SCHEMA, TABLE_NAME FROM \
             information_schema.REFERENTIAL_CONSTRAINTS
             """
-        ).map { (QualifiedName(database: $0[0], table: $0[1]), QualifiedName(database: $0[2], table: $0[3])) }
+        ).decode { (parent: QualifiedName(row: &$0), child: QualifiedName(row: &$0)) }
         var all: Set<QualifiedName> = names
         while let key = keys.first(where: { all.contains($0.parent) && !all.contains($0.child) }) {
             all.insert(key.child)

@@ -1,4 +1,5 @@
 import BlockingClient
+import ClusterModel
 
 /// A position in the source's binlog. It is a file and an offset, because those are one sequence even with several GTID
 /// domains or Galera.
@@ -18,11 +19,11 @@ struct SourcePosition: Comparable, CustomStringConvertible, Sendable {
 
     /// Reads the current end of a MariaDB server's binlog.
     init(endOf source: BlockingConnection) throws(OperationFailure) {
-        guard let row = try source.textRows("SHOW MASTER STATUS").first, row.count >= 2, let offset = UInt32(row[1])
-        else {
+        var row: RowReader = RowReader(try source.textRows("SHOW MASTER STATUS").first ?? [])
+        guard let file = row.optionalText(), let offset: UInt32 = row.number() else {
             throw OperationFailure("the source writes no binlog; ddbnode import check shows how to turn it on")
         }
-        self.init(file: row[0], offset: offset)
+        self.init(file: file, offset: offset)
     }
 
     var description: String { "\(file):\(offset)" }

@@ -9,6 +9,19 @@ package import SchemaCatalog
 /// after any of them, the master's accounts are whole, and the comparison of accounts reports the slaves that still
 /// differ.
 package final class AccountReplication {
+    /// A row of a grant table as SQL literals, first those of its key.
+    private struct Literals {
+        private let all: [String]
+
+        init(_ fields: [String?]) { all = fields.map { $0 ?? "NULL" } }
+
+        var tuple: String { "(\(all.joined(separator: ", ")))" }
+
+        func keyTuple(in table: GrantTable) -> String {
+            "(\(all.prefix(table.keyColumns.count).joined(separator: ", ")))"
+        }
+    }
+
     private static let lockWaitSeconds: Int = 10
     private static let rowsPerStatement: Int = 500
     private static let notMasterError: DatabaseError = DatabaseError(
@@ -43,6 +56,16 @@ package final class AccountReplication {
         // Row format would log nothing, because no row changes here.
         target?.setupStatements.append("SET SESSION binlog_format=STATEMENT, lock_wait_timeout=\(Self.lockWaitSeconds)")
         connection.setTarget(target)
+    }
+
+    /// A row of `digestsSQL`.
+    package struct Digest: Hashable, Sendable {
+        package let account: String?
+        let value: String?
+
+        package static func all(in rows: [[String?]]) -> Set<Digest> {
+            Set(rows.decode { Digest(account: $0.optionalText(), value: $0.optionalText()) })
+        }
     }
 
     /// Returns a query for each account's name and a digest of its rows.
@@ -87,17 +110,19 @@ package final class AccountReplication {
         }
         connection.queryInOrder([lock, "SELECT @@GLOBAL.read_only + 0"] + reads) { [self] result in
             do throws(DatabaseError) {
-                let found: [[[String?]]] = try result.get()
-                guard found[1] == [["0"]] else { throw Self.notMasterError }
-                log(rows: Array(found.dropFirst(2)), done: finish)
+                // The result of the lock has no rows.
+                var found: ArraySlice<[[String?]]> = try result.get().dropFirst()
+                let isWritable: Bool = found.popFirst()?.firstColumn == ["0"]
+                guard isWritable else { throw Self.notMasterError }
+                log(rows: found.map { $0.map(Literals.init) }, done: finish)
             } catch {
                 finish(.failure(error))
             }
         }
     }
 
-    /// - Parameter rows: the rows of each table, as SQL literals.
-    private func log(rows: [[[String?]]], done: @escaping (Result<Void, DatabaseError>) -> Void) {
+    /// - Parameter rows: the rows of each table.
+    private func log(rows: [[Literals]], done: @escaping (Result<Void, DatabaseError>) -> Void) {
         let surplus: [String] = zip(tables, rows).map { surplusSQL(in: $0, besides: $1) }
         // MariaDB 11.8 does not log the single-table form of DELETE if the table is empty.
         let writes: [String] =
@@ -114,10 +139,10 @@ package final class AccountReplication {
         }
     }
 
-    private func surplusSQL(in table: GrantTable, besides rows: [[String?]]) -> String {
+    private func surplusSQL(in table: GrantTable, besides rows: [Literals]) -> String {
         let all: String = "FROM \(table.name) WHERE \(condition(in: table))"
         guard !rows.isEmpty else { return all }
-        let keys: [String] = rows.map { Self.tuple($0.prefix(table.keyColumns.count)) }
+        let keys: [String] = rows.map { $0.keyTuple(in: table) }
         return
             """
             \(all) AND (\(table.keyColumns.map { "BINARY \($0)" }.joined(separator: ", "))) NOT IN \
@@ -125,16 +150,12 @@ package final class AccountReplication {
             """
     }
 
-    private static func upserts(_ table: GrantTable, _ rows: [[String?]]) -> [String] {
+    private static func upserts(_ table: GrantTable, _ rows: [Literals]) -> [String] {
         let columns: String = (table.keyColumns + table.valueColumns).joined(separator: ", ")
         let updates: String = table.valueColumns.map { "\($0) = VALUES(\($0))" }.joined(separator: ", ")
         return stride(from: 0, to: rows.count, by: rowsPerStatement).map { start in
-            let values: String = rows[start...].prefix(rowsPerStatement).map { tuple($0[...]) }.joined(separator: ", ")
+            let values: String = rows[start...].prefix(rowsPerStatement).map(\.tuple).joined(separator: ", ")
             return "INSERT INTO \(table.name) (\(columns)) VALUES \(values) ON DUPLICATE KEY UPDATE \(updates)"
         }
-    }
-
-    private static func tuple(_ literals: ArraySlice<String?>) -> String {
-        "(\(literals.map { $0 ?? "NULL" }.joined(separator: ", ")))"
     }
 }

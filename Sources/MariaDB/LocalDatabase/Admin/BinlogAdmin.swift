@@ -26,15 +26,30 @@ import MariaDBConnector
             """
     }
 
+    /// A row of `SHOW BINLOG EVENTS`.
+    private struct ListedEvent {
+        let type: String
+        let serverID: UInt32
+        let text: String?
+
+        init(_ row: inout RowReader) {
+            // These are the file and the event's offset.
+            row.skip(2)
+            type = row.text()
+            serverID = row.number() ?? 0
+            // This is the next event's offset.
+            row.skip()
+            text = row.optionalText()
+        }
+    }
+
     /// Lists the files, oldest first.
     package func listFiles(_ done: @escaping LocalDatabase.ResultHandler<[File]>) {
         control.query("SHOW BINARY LOGS") { result in
             done(
                 result.map { found in
-                    found.rows.compactMap { row in
-                        guard row.count >= 2, let name = row[0], let bytes = row[1].flatMap({ Int($0) }) else {
-                            return nil
-                        }
+                    found.rows.decode { row in
+                        guard let name = row.optionalText(), let bytes: Int = row.number() else { return nil }
                         return File(name: name, bytes: bytes)
                     }
                 }
@@ -46,9 +61,8 @@ import MariaDBConnector
     /// that fails.
     package func readStartPosition(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
         control.query("SHOW BINLOG EVENTS IN '\(file.name)' LIMIT 2") { result in
-            guard case .success(let found) = result, found.rows.count == 2, let list = found.rows[1].last ?? nil else {
-                return done(nil)
-            }
+            let events: [ListedEvent] = (try? result.get())?.rows.decode(ListedEvent.init) ?? []
+            guard let list = events.dropFirst().first?.text else { return done(nil) }
             let gtids = list.dropFirst().dropLast().split(separator: ",").compactMap { GTID($0.drop { $0 == " " }) }
             done(gtids.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start)
         }
@@ -128,12 +142,9 @@ import MariaDBConnector
                 result in
                 done(
                     result.map { events in
-                        // The columns are file, position, type, server ID, end position and text.
-                        let own = events.rows.filter {
-                            $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.firstNonMasterServerID
-                        }.map {
-                            $0[2]
-                        }
+                        let own: [String] = events.rows.decode(ListedEvent.init).filter {
+                            $0.serverID >= WriterID.firstNonMasterServerID
+                        }.map(\.type)
                         // If this file has no such transaction, the write happened before the server started, so crash
                         // recovery did not log it.
                         return own.contains("Table_map") || !own.contains("Gtid")

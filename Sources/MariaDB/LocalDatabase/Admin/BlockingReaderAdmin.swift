@@ -1,6 +1,7 @@
 import ClusterModel
 package import EventLoop
 import MariaDBConnector
+import SchemaCatalog
 
 /// Finds the connections whose locks keep a slave's database from applying the log.
 @LoopActor package struct BlockingReaderAdmin {
@@ -8,6 +9,19 @@ import MariaDBConnector
     package struct Waiter: Equatable, Sendable {
         let connectionID: String
         let statement: String
+    }
+
+    /// A row of `locksSQL`.
+    private struct Lock {
+        let connectionID: String
+        let table: ObjectName
+        let isOfClient: Bool
+
+        init(_ row: inout RowReader) {
+            connectionID = row.text()
+            table = ObjectName(&row)
+            isOfClient = row.flag()
+        }
     }
 
     private static let waitersSQL: String = """
@@ -31,7 +45,7 @@ import MariaDBConnector
 
     package func findWaiters(_ done: @escaping @LoopActor ([Waiter]) -> Void) {
         connection.query(Self.waitersSQL) {
-            done(((try? $0.get())?.rows ?? []).map { Waiter(connectionID: $0[0] ?? "", statement: $0[1] ?? "") })
+            done(((try? $0.get())?.rows ?? []).decode { Waiter(connectionID: $0.text(), statement: $0.text()) })
         }
     }
 
@@ -54,7 +68,7 @@ import MariaDBConnector
                 """
             connection.query(older) { result in
                 end(
-                    ((try? result.get())?.rows ?? []).compactMap { $0[0] }.filter { id in
+                    ((try? result.get())?.rows ?? []).firstColumn.filter { id in
                         !waiters.contains { $0.connectionID == id }
                     }
                 )
@@ -63,29 +77,31 @@ import MariaDBConnector
     }
 
     /// Returns the clients that have a lock on a table that a waiter has locked too, or names in its statement.
-    package nonisolated static func blockers(of waiters: [Waiter], locks: [[String?]]) -> [String] {
+    private static func blockers(of waiters: [Waiter], locks: [Lock]) -> [String] {
         let waiting = Set(waiters.map(\.connectionID))
-        let locked = Set(locks.filter { waiting.contains($0[0] ?? "") }.map { [$0[1], $0[2]] })
+        let locked: Set<ObjectName> = Set(locks.filter { waiting.contains($0.connectionID) }.map(\.table))
         let words = Set(
             waiters.flatMap {
                 $0.statement.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" && $0 != "$" }
             }
         )
-        let clients = locks.filter { $0[3] == "1" && !waiting.contains($0[0] ?? "") }
+        let clients: [Lock] = locks.filter { $0.isOfClient && !waiting.contains($0.connectionID) }
         // DROP and RENAME have no lock on the table while they wait.
-        let certain = clients.filter { locked.contains([$0[1], $0[2]]) }
-        let named = clients.filter { words.contains(($0[2] ?? "").lowercased()[...]) }
-        return Set((certain.isEmpty ? named : certain).compactMap { $0[0] }).sorted()
+        let certain: [Lock] = clients.filter { locked.contains($0.table) }
+        let named: [Lock] = clients.filter { words.contains($0.table.name.lowercased()[...]) }
+        return Set((certain.isEmpty ? named : certain).map(\.connectionID)).sorted()
     }
 
-    private func readLocks(_ done: @escaping @LoopActor ([[String?]]) -> Void) {
+    private func readLocks(_ done: @escaping @LoopActor ([Lock]) -> Void) {
         connection.query(Self.locksSQL) { result in
-            guard case .failure = result, isPrivate else { return done((try? result.get())?.rows ?? []) }
+            guard case .failure = result, isPrivate else {
+                return done((try? result.get())?.rows.decode(Lock.init) ?? [])
+            }
             connection.query("INSTALL SONAME 'metadata_lock_info'") { installed in
                 guard case .success = installed else { return done([]) }
                 connection.query(Self.locksSQL) { result in
                     connection.query("UNINSTALL SONAME 'metadata_lock_info'") { _ in }
-                    done((try? result.get())?.rows ?? [])
+                    done((try? result.get())?.rows.decode(Lock.init) ?? [])
                 }
             }
         }

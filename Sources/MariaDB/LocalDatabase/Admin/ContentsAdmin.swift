@@ -46,7 +46,7 @@ import SchemaCatalog
             NOT IN \(Self.systemSchemasSQL) UNION SELECT event_schema FROM information_schema.events WHERE \
             event_schema NOT IN \(Self.systemSchemasSQL)
             """
-        control.query(sql) { done($0.map { $0.rows.compactMap { $0.first ?? nil }.filter { $0 != "ddbnode" } }) }
+        control.query(sql) { done($0.map { $0.rows.firstColumn.filter { $0 != "ddbnode" } }) }
     }
 
     /// Stops replication and drops every database except the system databases, without logging that.
@@ -64,7 +64,7 @@ import SchemaCatalog
                 "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.systemSchemasSQL)"
             ) { found in
                 guard case .success(let names) = found, isWanted() else { return done(found.map { _ in () }) }
-                let drops: [String] = names.rows.compactMap { $0.first ?? nil }.map {
+                let drops: [String] = names.rows.firstColumn.map {
                     "DROP DATABASE \(Quoting.identifier($0))"
                 }
                 unlogged.runInOrder(drops.map { "SET STATEMENT foreign_key_checks=0 FOR " + $0 }, done: done)

@@ -42,11 +42,16 @@ package struct MemoryTableCopy {
     /// tables.
     package static func block(_ steps: [String]) -> String { "BEGIN NOT ATOMIC \(steps.map { $0 + "; " }.joined())END" }
 
-    /// Returns the statements that a second connection runs as one `block` while the table is locked.
+    /// A second connection runs this while the table is locked, so that no DDL changes the columns before `steps`.
+    package var columnsQuery: TableQuery { TableQuery(name, [.columns]) }
+
+    /// Returns the statements that the second connection runs as one `block` while the table is locked.
     ///
-    /// - Parameter lockHolder: the ID of the connection that has run `lockSQL`.
-    package func steps(lockHolder: UInt64) -> [String] {
-        preparingSQL + fillingSQL + swappingSQL(lockHolder: lockHolder)
+    /// - Parameters:
+    ///   - columns: the names that `columnsQuery` has found.
+    ///   - lockHolder: the ID of the connection that has run `lockSQL`.
+    package func steps(columns: [String], lockHolder: UInt64) -> [String] {
+        preparingSQL + fillingSQL(columns: columns) + swappingSQL(lockHolder: lockHolder)
     }
 
     private var preparingSQL: [String] {
@@ -73,22 +78,18 @@ package struct MemoryTableCopy {
         ]
     }
 
-    private var fillingSQL: [String] {
+    private func fillingSQL(columns: [String]) -> [String] {
         let condition: String = SchemaScope.table(name).condition()
-        let insert: [String] = ["INSERT INTO \(Self.copy.quoted) (", ") SELECT ", " FROM \(name.quoted) USE INDEX ()"]
-            .map {
-                Quoting.stringLiteral($0)
-            }
         // `*` would omit invisible columns.
-        let columns: String = "GROUP_CONCAT('`', REPLACE(COLUMN_NAME, '`', '``'), '`' ORDER BY ORDINAL_POSITION)"
+        let list: String = columns.map(Quoting.identifier).joined(separator: ", ")
+        let insert: String = "INSERT INTO \(Self.copy.quoted) (\(list)) SELECT \(list) FROM \(name.quoted) USE INDEX ()"
         return [
             "SET @next = (SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE \(condition))",
             """
             IF @next > 1 THEN EXECUTE IMMEDIATE CONCAT('ALTER TABLE \(Self.copy.quoted) AUTO_INCREMENT = ', @next); \
             END IF
             """,
-            "SET @columns = (SELECT \(columns) FROM information_schema.COLUMNS WHERE \(condition))",
-            "EXECUTE IMMEDIATE CONCAT(\(insert.joined(separator: ", @columns, ")))",
+            "EXECUTE IMMEDIATE \(Quoting.stringLiteral(insert))",
             Self.require(
                 "(SELECT COUNT(*) FROM \(Self.copy.quoted)) = (SELECT COUNT(*) FROM \(name.quoted))",
                 else: "its copy is incomplete"

@@ -149,14 +149,27 @@ import SchemaCatalog
     private func lock(_ copy: MemoryTableCopy, done: @escaping Completion) {
         lockConnection.queryInOrder(["SELECT CONNECTION_ID()"] + copy.lockSQL) { [weak self] result in
             switch result {
-            case .success(let rows): self?.run(copy, lockHolder: UInt64(rows[0][0][0] ?? "") ?? 0, done: done)
+            case .success(let results):
+                let lockHolder: UInt64? = results.first?.firstColumn.first.flatMap { UInt64($0) }
+                self?.readColumns(copy, lockHolder: lockHolder ?? 0, done: done)
             case .failure(let error): done(.failure("\(error)"))
             }
         }
     }
 
-    private func run(_ copy: MemoryTableCopy, lockHolder: UInt64, done: @escaping Completion) {
-        connection.query(MemoryTableCopy.block(copy.steps(lockHolder: lockHolder))) { [weak self] result in
+    private func readColumns(_ copy: MemoryTableCopy, lockHolder: UInt64, done: @escaping Completion) {
+        connection.readTables(copy.columnsQuery) { [weak self] result in
+            switch result {
+            case .success(let tables):
+                self?.run(copy, columns: tables.flatMap(\.columns).map(\.name), lockHolder: lockHolder, done: done)
+            case .failure(let error): self?.unlock(lockHolder) { _ in done(.failure("\(error)")) }
+            }
+        }
+    }
+
+    private func run(_ copy: MemoryTableCopy, columns: [String], lockHolder: UInt64, done: @escaping Completion) {
+        let steps: [String] = copy.steps(columns: columns, lockHolder: lockHolder)
+        connection.query(MemoryTableCopy.block(steps)) { [weak self] result in
             self?.unlock(lockHolder) { unlocked in
                 guard case .failure(let error) = result else { return done(unlocked) }
                 guard let self, self.isServingMaster() else { return done(.failure("\(error)")) }
@@ -168,7 +181,7 @@ import SchemaCatalog
     /// If the lock's connection has ended, a client may have written between the copy and the swap.
     private func unlock(_ lockHolder: UInt64, done: @escaping Completion) {
         lockConnection.queryInOrder(["UNLOCK TABLES", "SELECT CONNECTION_ID()"]) { result in
-            let isSameConnection: Bool = (try? result.get())?[1] == [["\(lockHolder)"]]
+            let isSameConnection: Bool = (try? result.get())?.last?.firstColumn == ["\(lockHolder)"]
             done(isSameConnection ? .succeeded : .failure("its lock was lost"))
         }
     }

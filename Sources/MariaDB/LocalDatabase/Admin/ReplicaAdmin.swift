@@ -78,7 +78,7 @@ import StatementGate
     package func abortThreads(done: @escaping LocalDatabase.ResultHandler<Void>) {
         control.query("SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND IN ('Slave_SQL', 'Slave_worker')") {
             result in
-            for row in (try? result.get())?.rows ?? [] { control.query("KILL CONNECTION \(row[0] ?? "0")") { _ in } }
+            for id in (try? result.get())?.rows.firstColumn ?? [] { control.query("KILL CONNECTION \(id)") { _ in } }
             stopThreads(done: done)
         }
     }

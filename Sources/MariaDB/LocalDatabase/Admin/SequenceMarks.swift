@@ -8,10 +8,9 @@ package struct SequenceMark: Equatable, Sendable {
     /// The number of times that the sequence has cycled.
     let round: UInt64
 
-    /// Reads the last two fields of a row of `SequenceMarks.selectSQL` or `SequenceMarks.stateSQL`.
-    package init?(_ row: [String?]) {
-        let fields: [String] = row.suffix(2).compactMap(\.self)
-        guard fields.count == 2, let value = Int128(fields[0]), let round = UInt64(fields[1]) else { return nil }
+    /// Reads two fields.
+    fileprivate init?(_ row: inout RowReader) {
+        guard let value: Int128 = row.number(), let round: UInt64 = row.number() else { return nil }
         self.value = value
         self.round = round
     }
@@ -19,11 +18,12 @@ package struct SequenceMark: Equatable, Sendable {
 
 /// A row of `SequenceMarks.stateSQL`.
 package struct SequenceState: Sendable {
-    private let mark: SequenceMark
+    package let mark: SequenceMark
     private let direction: Int128
 
-    package init?(_ row: [String?]) {
-        guard let mark = SequenceMark(row), let increment = row[0].flatMap({ Int128($0) }) else { return nil }
+    package init?(_ fields: [String?]) {
+        var row: RowReader = RowReader(fields)
+        guard let increment: Int128 = row.number(), let mark = SequenceMark(&row) else { return nil }
         self.mark = mark
         direction = increment < 0 ? -1 : 1
     }
@@ -47,9 +47,11 @@ package enum SequenceMarks {
 
     /// Returns the marks in the result of `selectSQL`.
     package static func marks(_ rows: [[String?]]) -> [ObjectName: SequenceMark] {
-        var marks: [ObjectName: SequenceMark] = [:]
-        for row in rows { marks[ObjectName(row)] = SequenceMark(row) }
-        return marks
+        let marks: [(ObjectName, SequenceMark)] = rows.decode { row in
+            let sequence: ObjectName = ObjectName(&row)
+            return SequenceMark(&row).map { (sequence, $0) }
+        }
+        return Dictionary(marks) { $1 }
     }
 
     /// The query fails instead of waiting for a lock. Its result does not depend on `character_set_results` or

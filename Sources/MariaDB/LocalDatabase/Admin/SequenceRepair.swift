@@ -34,6 +34,33 @@ import SchemaCatalog
         }
     }
 
+    /// The values that a sequence has yet to give out, as SQL numbers.
+    private struct Remainder {
+        let isDescending: Bool
+        let first: String
+        let end: String
+        /// The distance from the first value in a full cache to the last.
+        let cacheSpan: String
+
+        /// A sequence that cycles has no row, because it repeats its values by design.
+        static func selectSQL(_ sequence: Substring) -> String {
+            """
+            SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value), \
+            CAST(GREATEST(cache_size, 1) - 1 AS DECIMAL(20)) * IF(increment = 0, @@auto_increment_increment, \
+            increment) FROM \(sequence) WHERE NOT cycle_option
+            """
+        }
+
+        init?(_ row: inout RowReader) {
+            isDescending = row.flag()
+            guard let first = row.optionalText(), let end = row.optionalText(), let cacheSpan = row.optionalText()
+            else { return nil }
+            self.first = first
+            self.end = end
+            self.cacheSpan = cacheSpan
+        }
+    }
+
     private static let numericTypes: Set<String> = [
         "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "float", "double", "bit",
     ]
@@ -91,30 +118,24 @@ import SchemaCatalog
         guard let unlogged = defaults.first else { return done() }
         let next: @LoopActor (Rows) -> Void = { _ in repair(defaults.dropFirst(), done) }
         guard let sequence = unlogged.sequence else { return next([]) }
-        let (table, column): (String, String) = (unlogged.table.quoted, Quoting.identifier(unlogged.column.name))
+        let table: String = unlogged.table.quoted
+        let column: String = Quoting.identifier(unlogged.column.name)
         let value: String = Self.numericTypes.contains(unlogged.column.type) ? column : "CAST(\(column) AS SIGNED)"
-        // A sequence that cycles repeats its values by design.
-        let stateSQL = """
-            SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value), \
-            CAST(GREATEST(cache_size, 1) - 1 AS DECIMAL(20)) * IF(increment = 0, @@auto_increment_increment, \
-            increment) FROM \(sequence) WHERE NOT cycle_option
-            """
-        query(stateSQL) {
-            guard let state = $0.first, let first = state[1], let end = state[2], let cached = state[3] else {
-                return next([])
-            }
-            let (function, limit, range) =
-                state[0] == "1" ? ("MIN", "GREATEST", "\(end) AND \(first)") : ("MAX", "LEAST", "\(first) AND \(end)")
+        query(Remainder.selectSQL(sequence)) {
+            guard let rest = $0.decode(Remainder.init).first else { return next([]) }
+            let function: String = rest.isDescending ? "MIN" : "MAX"
+            let limit: String = rest.isDescending ? "GREATEST" : "LEAST"
+            let range: String = rest.isDescending ? "\(rest.end) AND \(rest.first)" : "\(rest.first) AND \(rest.end)"
             let condition =
                 "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(unlogged.magnitudeMax) AND \(unlogged.magnitudeMax)"
             // The default may have filled the cache, from which any statement may then have drawn.
             query(
                 """
-                SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \
-                \(condition)
+                SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(rest.cacheSpan), \(rest.end)) FROM \
+                \(table) WHERE \(condition)
                 """
             ) {
-                guard let last = $0.first?[0] else { return next([]) }
+                guard let last = $0.firstColumn.first else { return next([]) }
                 log.notice(
                     "a sequence is advanced past the values of a column that draws from it",
                     ["sequence": "\(sequence)", "table": table]

@@ -2,6 +2,7 @@ package import BinlogFormat
 import ClusterModel
 package import EventLoop
 package import MariaDBConnector
+package import SchemaCatalog
 
 /// The facts about a table that determine how fast a replica finds its rows.
 package struct TableKeys: Equatable, Sendable {
@@ -22,45 +23,48 @@ package struct TableKeys: Equatable, Sendable {
     /// The columns of an index that tells the rows apart, as SQL. Nil if the table cannot have one.
     package let indexColumnsSQL: String?
 
-    /// - Parameters:
-    ///   - table: the engine and the number of rows.
-    ///   - columns: for each stored column its name, its type, and its length in characters and in bytes.
-    ///   - indexes: for each B-tree index its first column, and whether it is unique and NOT NULL.
-    package init(table: [String?], columns: [[String?]], indexes: [[String?]]) {
-        rowCount = table[1].flatMap { Int($0) } ?? 0
-        isInnoDB = table[0] == "InnoDB"
-        hasUniqueKey = indexes.contains { $0[1] == "1" }
+    /// - Parameter table: with only the columns that an index can have.
+    package init(_ table: TableDescription) {
+        let indexes: [TableDescription.Index] = table.indexes.filter {
+            $0.type == "BTREE" && $0.name.lowercased() != TemporaryIndex.name
+        }
+        rowCount = table.rowCount
+        isInnoDB = table.engine == "InnoDB"
+        hasUniqueKey = indexes.contains(where: \.identifiesRows)
         hasAnyIndex = !indexes.isEmpty
         // The server would drop the index of a foreign key in favor of a new one that begins with the same column.
-        let leading = Set(indexes.map { $0[0] })
-        let usable = columns.filter { column in !Self.spatialTypes.contains { column[1]?.contains($0) == true } }
-        let chosen = (usable.filter { !leading.contains($0[0]) } + usable.filter { leading.contains($0[0]) }).prefix(
-            Self.keyPartsMax
-        )
-        guard ["InnoDB", "MyISAM", "Aria"].contains(table[0]), let first = chosen.first, !leading.contains(first[0])
-        else {
+        let leading: Set<String> = Set(indexes.compactMap(\.columns.first))
+        let usable: [TableDescription.Column] = table.columns.filter { column in
+            !Self.spatialTypes.contains { column.type.contains($0) }
+        }
+        let preferred: [TableDescription.Column] = usable.filter { !leading.contains($0.name) }
+        guard ["InnoDB", "MyISAM", "Aria"].contains(table.engine), !preferred.isEmpty else {
             indexColumnsSQL = nil
             return
         }
-        func isPrefixable(_ column: [String?]) -> Bool {
-            Self.prefixableTypes.contains { column[1]?.hasSuffix($0) == true }
-        }
-        let stringCount = chosen.count(where: isPrefixable)
-        let bytesEach = min(
-            Self.columnBytesMax,
-            (Self.keyBytesMax - (chosen.count - stringCount) * Self.scalarBytesMax) / max(1, stringCount) - 4
-        )
-        let parts = chosen.compactMap { column -> String? in
-            let name = Quoting.identifier(column[0] ?? "")
-            let characters = Int(column[2] ?? "") ?? 0
-            let bytes = Int(column[3] ?? "") ?? 0
-            guard isPrefixable(column) else { return name }
-            // TEXT reports its length in bytes as its length in characters.
-            let bytesPerCharacter = column[1]?.hasSuffix("text") == true ? 4 : max(1, bytes / max(1, characters))
-            return characters == 0
-                ? nil : "\(name)(\(min(characters / (column[1] == "tinytext" ? 4 : 1), bytesEach / bytesPerCharacter)))"
-        }
+        let ordered: [TableDescription.Column] = preferred + usable.filter { leading.contains($0.name) }
+        let parts: [String] = Self.keyParts(Array(ordered.prefix(Self.keyPartsMax)))
         indexColumnsSQL = parts.isEmpty ? nil : parts.joined(separator: ", ")
+    }
+
+    /// The strings share the bytes that the other columns leave.
+    private static func keyParts(_ columns: [TableDescription.Column]) -> [String] {
+        func isPrefixable(_ column: TableDescription.Column) -> Bool {
+            prefixableTypes.contains { column.type.hasSuffix($0) }
+        }
+        let stringCount: Int = columns.count(where: isPrefixable)
+        let stringBytes: Int = keyBytesMax - (columns.count - stringCount) * scalarBytesMax
+        let bytesEach: Int = min(columnBytesMax, stringBytes / max(1, stringCount) - 4)
+        return columns.compactMap { column in
+            let name: String = Quoting.identifier(column.name)
+            guard isPrefixable(column) else { return name }
+            guard column.characterCountMax != 0 else { return nil }
+            // TEXT reports its length in bytes as its length in characters.
+            let bytesPerCharacter: Int =
+                column.type.hasSuffix("text") ? 4 : max(1, column.bytesMax / column.characterCountMax)
+            let characterCount: Int = column.characterCountMax / (column.type == "tinytext" ? 4 : 1)
+            return "\(name)(\(min(characterCount, bytesEach / bytesPerCharacter)))"
+        }
     }
 }
 
@@ -76,28 +80,12 @@ package struct TableKeys: Equatable, Sendable {
 
     /// Calls `done` with nil if the table cannot be examined.
     package func readKeys(of name: TableMap.Name, done: @escaping @LoopActor (TableKeys?) -> Void) {
-        let condition =
-            """
-            TABLE_SCHEMA = \(Quoting.stringLiteral(name.database)) AND TABLE_NAME = \
-            \(Quoting.stringLiteral(name.table))
-            """
-        let indexes = """
-            SELECT MAX(IF(SEQ_IN_INDEX = 1, COLUMN_NAME, NULL)), MAX(NON_UNIQUE = 1 OR NULLABLE = 'YES') = 0 FROM \
-            information_schema.STATISTICS WHERE \(condition) AND INDEX_TYPE = 'BTREE' AND INDEX_NAME <> \
-            '\(TemporaryIndex.name)' GROUP BY INDEX_NAME
-            """
-        let columns = """
-            SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_MAXIMUM_LENGTH, CHARACTER_OCTET_LENGTH FROM \
-            information_schema.COLUMNS WHERE \(condition) AND IS_GENERATED = 'NEVER' AND COLUMN_TYPE NOT LIKE \
-            '%COMPRESSED%' ORDER BY ORDINAL_POSITION
-            """
-        func read(_ sql: String, _ next: @escaping @LoopActor ([[String?]]) -> Void) {
-            connection.query(sql) { if case .success(let found) = $0 { next(found.rows) } else { done(nil) } }
-        }
-        read("SELECT ENGINE, TABLE_ROWS FROM information_schema.TABLES WHERE \(condition)") { tables in
-            guard let table = tables.first else { return done(nil) }
-            read(indexes) { indexes in read(columns) { done(TableKeys(table: table, columns: $0, indexes: indexes)) } }
-        }
+        let query: TableQuery = TableQuery(
+            ObjectName(database: name.database, name: name.table),
+            [.sizes, .columns, .indexes, .indexTypes],
+            columnCondition: "IS_GENERATED = 'NEVER' AND COLUMN_TYPE NOT LIKE '%COMPRESSED%'"
+        )
+        connection.readTables(query) { done((try? $0.get())?.first.map(TableKeys.init)) }
     }
 
     /// Fails if a reader or a prepared XA transaction holds the table for a second.

@@ -1,4 +1,5 @@
 package import BinlogFormat
+import ClusterModel
 package import EventLoop
 import MariaDBConnector
 
@@ -10,7 +11,12 @@ import MariaDBConnector
     /// Calls `done` with nil if the server does not answer.
     package func listPrepared(_ done: @escaping @LoopActor (Set<XID>?) -> Void) {
         control.query("XA RECOVER FORMAT='SQL'") { result in
-            done((try? result.get()).map { Set($0.rows.map { XID(sql: $0[3] ?? "") }) })
+            let prepared: [XID]? = (try? result.get())?.rows.decode { row in
+                // These are the format and the lengths of the ID's two parts.
+                row.skip(3)
+                return XID(sql: row.text())
+            }
+            done(prepared.map { Set($0) })
         }
     }
 

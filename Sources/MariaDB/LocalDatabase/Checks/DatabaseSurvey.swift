@@ -19,6 +19,20 @@ package struct DatabaseSurvey: Sendable {
 
     private typealias Listing = (tables: [TableDescription], bytes: [ObjectName: Int])
 
+    /// The results of `queries`.
+    private struct ServerFacts {
+        let variables: [NamedValue]
+        let plugins: [(name: String, library: String)]
+        let tablesWithUpdateTrigger: Set<ObjectName>
+
+        init(_ results: [[[String?]]]) {
+            var rest: ArraySlice<[[String?]]> = results[...]
+            variables = (rest.popFirst() ?? []).namedValues
+            plugins = (rest.popFirst() ?? []).decode { (name: $0.text(), library: $0.text()) }
+            tablesWithUpdateTrigger = Set((rest.popFirst() ?? []).decode { ObjectName(&$0) })
+        }
+    }
+
     /// The variables that change the results of statements, and those that size the server.
     private static let variableNames: [String] = [
         "version", "sql_mode", "character_set_server", "collation_server", "time_zone", "system_time_zone",
@@ -76,7 +90,7 @@ package struct DatabaseSurvey: Sendable {
     package let usesPAMHelper: Bool
 
     private init(
-        _ results: [[[String?]]],
+        _ server: ServerFacts,
         _ listing: Listing,
         _ defaults: [SequenceRepair.UnloggedDefault],
         cascades: [(table: ObjectName, column: String)]
@@ -84,10 +98,9 @@ package struct DatabaseSurvey: Sendable {
         func table(_ table: TableDescription) -> Table { Table(name: table.name.quoted, engine: table.engine) }
         let tables: [TableDescription] = listing.tables.map { ($0, listing.bytes[$0.name] ?? 0) }.sorted { $0.1 > $1.1 }
             .map(\.0)
-        variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
-        plugins = results[1].compactMap { $0[0] }
-        usesPAMHelper = results[1].contains { $0[1] == "auth_pam.so" }
-        let triggered: Set<ObjectName> = Set(results[2].map(ObjectName.init))
+        variables = server.variables.map { ($0.name, $0.value ?? "") }
+        plugins = server.plugins.map(\.name)
+        usesPAMHelper = server.plugins.contains { $0.library == "auth_pam.so" }
         // InnoDB's statistics name a partition `table#P#partition`.
         let partitioned: Set<ObjectName> = Set(
             listing.bytes.keys.compactMap { name in
@@ -101,7 +114,7 @@ package struct DatabaseSurvey: Sendable {
                 table($0),
                 AddedKeyAdvice(
                     table: $0,
-                    hasUpdateTrigger: triggered.contains($0.name),
+                    hasUpdateTrigger: server.tablesWithUpdateTrigger.contains($0.name),
                     isPartitioned: partitioned.contains($0.name)
                 ).text
             )
@@ -150,7 +163,12 @@ package struct DatabaseSurvey: Sendable {
     ) {
         connection.query(statisticsSQL) { statistics in
             let rows: [[String?]] = (try? statistics.get().rows) ?? []
-            let stored: [ObjectName: Int] = Dictionary(rows.map { (ObjectName($0), Int($0[2] ?? "") ?? 0) }) { $1 }
+            let sizes: [(ObjectName, Int)] = rows.decode { row in
+                let table: ObjectName = ObjectName(&row)
+                let bytes: Int = row.number() ?? 0
+                return (table, bytes)
+            }
+            let stored: [ObjectName: Int] = Dictionary(sizes) { $1 }
             let others: [ObjectName] = tables.filter { $0.engine != "InnoDB" || stored[$0.name] == nil }.map(\.name)
             guard !others.isEmpty else { return done(.success(stored)) }
             let list: (KeyPath<ObjectName, String>) -> String = { part in
@@ -196,7 +214,12 @@ package struct DatabaseSurvey: Sendable {
                             finish(
                                 result.map { rows in
                                     { @Sendable in
-                                        DatabaseSurvey(rows, listing, defaults, cascades: (try? cascades.get()) ?? [])
+                                        DatabaseSurvey(
+                                            ServerFacts(rows),
+                                            listing,
+                                            defaults,
+                                            cascades: (try? cascades.get()) ?? []
+                                        )
                                     }
                                 }
                             )
@@ -213,7 +236,7 @@ package struct DatabaseSurvey: Sendable {
         done: @escaping @LoopActor ([GatewayLogins.Account]) -> Void
     ) {
         database.control.query(localUsersSQL) { result in
-            done(((try? result.get().rows) ?? []).map { ($0[0] ?? "", $0[1] ?? "") })
+            done(((try? result.get().rows) ?? []).decode { (user: $0.text(), host: $0.text()) })
         }
     }
 }

@@ -44,7 +44,7 @@ import MariaDBServer
         control.query("SHOW GRANTS") { result in
             let found: SmallResult
             do { found = try result.get() } catch { return done(["its grants can't be read: \(error)"]) }
-            let lists = found.rows.compactMap { $0.first ?? nil }.compactMap { grant in
+            let lists = found.rows.firstColumn.compactMap { grant in
                 grant.firstRange(of: " ON *.* ").map { grant[..<$0.lowerBound].trimmingPrefix("GRANT ") }
             }
             let granted = Set(lists.flatMap { $0.split(separator: ", ") }.map(String.init))

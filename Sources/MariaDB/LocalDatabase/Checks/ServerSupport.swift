@@ -19,7 +19,7 @@ package struct ServerSupport {
     private let variables: [String: String]
 
     package init(rows: [[String?]]) {
-        variables = Dictionary(rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { first, _ in first }
+        variables = rows.valuesByName
     }
 
     private var version: String { variables["version"] ?? "" }

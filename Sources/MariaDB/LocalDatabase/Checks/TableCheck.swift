@@ -2,6 +2,7 @@ import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import NodeLogging
+import SchemaCatalog
 
 /// Finds the tables that the database cannot read.
 ///
@@ -98,11 +99,10 @@ package import NodeLogging
         isScanDue = false
         query(Self.listTablesSQL) { [self] result in
             guard case .success(let list) = result else { return finishRun(nil) }
-            let tables = list.rows.map { row in
-                Table(
-                    name: "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))",
-                    needsCheckTable: ["MyISAM", "Aria"].contains(row[2])
-                )
+            let tables: [Table] = list.rows.decode { row in
+                let name: ObjectName = ObjectName(&row)
+                let engine: String = row.text()
+                return Table(name: name.quoted, needsCheckTable: ["MyISAM", "Aria"].contains(engine))
             }
             check(tables[...], found: [])
         }

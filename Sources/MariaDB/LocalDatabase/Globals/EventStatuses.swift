@@ -8,6 +8,11 @@ package struct EventStatuses {
     private struct Name: Hashable {
         let database: String
         let event: String
+
+        init(_ row: inout RowReader) {
+            database = row.text()
+            event = row.text()
+        }
     }
 
     private struct LocalEvent {
@@ -15,12 +20,23 @@ package struct EventStatuses {
         /// Nil if the status is only the mark that replication left.
         let isEnabled: Bool?
         /// Whether a client has changed the event on this master, which makes its status newer than any record.
-        let isChangedHere: Bool
+        var isChangedHere: Bool
         let definer: String
         /// The columns that ALTER EVENT overwrites, as assignments: those that it takes from the session's variables,
         /// and the others.
         let characterSets: String
         let otherColumns: String
+
+        /// Reads a row of `localSQL`, in which NULL may have become an empty text.
+        init(_ row: inout RowReader) {
+            name = Name(&row)
+            let status: String = row.text()
+            isEnabled = status.isEmpty ? nil : status == "1"
+            definer = row.text()
+            characterSets = row.text()
+            otherColumns = row.text()
+            isChangedHere = row.flag()
+        }
     }
 
     package static let localSQL: String = """
@@ -35,22 +51,18 @@ package struct EventStatuses {
         NOT NULL, PRIMARY KEY (db, name)) ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin
         """
 
-    private let events: [LocalEvent]
+    private var events: [LocalEvent]
     private let recorded: [Name: Bool]
 
+    /// - Parameter recorded: the rows of `recordedSQL`, or those of `localSQL`, which begin with the same fields.
     init(local: [[String?]], recorded: [[String?]]) {
-        func name(_ row: [String?]) -> Name { Name(database: row[0] ?? "", event: row[1] ?? "") }
-        events = local.map {
-            LocalEvent(
-                name: name($0),
-                isEnabled: $0[2].map { $0 == "1" },
-                isChangedHere: $0[6] == "1",
-                definer: $0[3] ?? "",
-                characterSets: $0[4] ?? "",
-                otherColumns: $0[5] ?? ""
-            )
+        events = local.decode(LocalEvent.init)
+        let statuses: [(Name, Bool)] = recorded.decode { row in
+            let name: Name = Name(&row)
+            let status: String = row.text()
+            return status.isEmpty ? nil : (name, status == "1")
         }
-        self.recorded = Dictionary(recorded.map { (name($0), $0[2] == "1") }) { first, _ in first }
+        self.recorded = Dictionary(statuses) { first, _ in first }
     }
 
     /// The statements that give the local events their recorded status, one for each event. They are not written to the
@@ -78,11 +90,9 @@ package struct EventStatuses {
     /// The statements that give one server's events the statuses that they have on another. The rows are of `localSQL`,
     /// with NULL as empty text.
     package static func copyingSQL(from origin: [[String]], to local: [[String]]) -> [String] {
-        EventStatuses(
-            local: local.map { $0.dropLast().map { $0.isEmpty ? nil : $0 } + ["0"] },
-            recorded: origin.filter { !$0[2].isEmpty }
-        )
-        .restoringSQL
+        var statuses: EventStatuses = EventStatuses(local: local, recorded: origin)
+        for index in statuses.events.indices { statuses.events[index].isChangedHere = false }
+        return statuses.restoringSQL
     }
 
     /// The statements that bring the record up to date.

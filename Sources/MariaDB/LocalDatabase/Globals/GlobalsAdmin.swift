@@ -149,7 +149,7 @@ package import StatementGate
     package func readRevokedKeys(_ done: @escaping LocalDatabase.ResultHandler<Set<String>>) {
         connection.query("SELECT id FROM ddbnode.revoked_keys") { result in
             if case .failure(let error) = result, error.isMissingTable { return done(.success([])) }
-            done(result.map { Set($0.rows.compactMap { $0.first ?? nil }) })
+            done(result.map { Set($0.rows.firstColumn) })
         }
     }
 

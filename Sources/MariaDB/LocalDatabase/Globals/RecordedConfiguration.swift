@@ -14,9 +14,13 @@ package enum RecordedConfiguration {
         """
 
     package static func configuration(rows: [[String?]]) -> ClusterConfiguration {
-        let entries: [(String, ClusterConfiguration.Entry)] = rows.compactMap { row in
-            guard row.count == 4, let key = row[0], let revision = row[2].flatMap({ Int($0) }) else { return nil }
-            return (key, ClusterConfiguration.Entry(value: row[1], revision: revision, author: row[3] ?? ""))
+        let entries: [(String, ClusterConfiguration.Entry)] = rows.decode { row in
+            let key: String? = row.optionalText()
+            let value: String? = row.optionalText()
+            let revision: Int? = row.number()
+            let author: String = row.text()
+            guard let key, let revision else { return nil }
+            return (key, ClusterConfiguration.Entry(value: value, revision: revision, author: author))
         }
         return ClusterConfiguration(entries: Dictionary(entries) { $1 })
     }

@@ -27,13 +27,12 @@ package struct StoredGlobals: Equatable {
     private var byOption: [String: [Setting]] = [:]
 
     init(rows: [[String?]] = []) {
-        all = rows.compactMap { row in
-            guard row.count == 3, let name = row[0], GlobalAssignment.isClusterWide(name),
-                let sequence = row[2].flatMap({ UInt64($0) })
-            else {
-                return nil
-            }
-            return Setting(name: name, value: row[1], sequence: sequence)
+        all = rows.decode { row in
+            let name: String? = row.optionalText()
+            let value: String? = row.optionalText()
+            let sequence: UInt64? = row.number()
+            guard let name, let sequence, GlobalAssignment.isClusterWide(name) else { return nil }
+            return Setting(name: name, value: value, sequence: sequence)
         }
         index()
     }
@@ -147,8 +146,12 @@ struct GlobalVariables {
     private var variables: [String: (value: String?, isNumeric: Bool)] = [:]
 
     init(rows: [[String?]]) {
-        for row in rows where row.count == 3 {
-            variables[row[0] ?? ""] = (row[1], row[2]?.contains("INT") == true || row[2] == "DOUBLE")
+        for fields in rows {
+            var row: RowReader = RowReader(fields)
+            let name: String = row.text()
+            let value: String? = row.optionalText()
+            let type: String = row.text()
+            variables[name] = (value, isNumeric: type.contains("INT") || type == "DOUBLE")
         }
     }
 

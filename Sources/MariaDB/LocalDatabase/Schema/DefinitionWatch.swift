@@ -1,4 +1,5 @@
 import ByteCoding
+import ClusterModel
 import Dispatch
 package import EventLoop
 package import MariaDBConnector
@@ -151,8 +152,9 @@ import SystemIO
         }
         changes.record(unnamed)
         var counts: [DefinitionScope.Kind: Int] = [:]
-        for row in rows {
-            if let kind = Self.kind(ofCounter: row[0] ?? "") { counts[kind, default: 0] += Int(row[1] ?? "") ?? 0 }
+        for counter in rows.namedValues {
+            guard let kind = Self.kind(ofCounter: counter.name) else { continue }
+            counts[kind, default: 0] += counter.value.flatMap { Int($0) } ?? 0
         }
         countedKinds = statementCounts.filter { counts[$0.key] != $0.value }.map(\.key)
         statementCounts = counts

@@ -17,7 +17,7 @@ package import SchemaCatalog
     private static let logWaitMsMax: Int = 2000
     private static let unappliedCountMax: Int = 100_000
     /// ER_LOCK_WAIT_TIMEOUT
-    private static let lockedErrorNumber: String = "1205"
+    private static let lockedErrorNumber: UInt32 = 1205
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.schema")
 
     package nonisolated let shared: SharedSchema = SharedSchema()
@@ -174,10 +174,10 @@ package import SchemaCatalog
         }
         guard scope.kind == .tables else {
             let failUnlessLocked: (DatabaseError) -> Void = {
-                fail("\($0.number)" == Self.lockedErrorNumber ? nil : $0)
+                fail($0.number == Self.lockedErrorNumber ? nil : $0)
             }
             return query([SchemaObject.routinesSQL(scope)], failUnlessLocked) { results, _ in
-                store { SchemaObject.routines(results[0]) }
+                store { SchemaObject.routines(results.first ?? []) }
             }
         }
         let listing: TableQuery = SchemaObject.tablesQuery(scope)
@@ -206,7 +206,8 @@ package import SchemaCatalog
             do throws(DatabaseError) {
                 let all: [[[String?]]] = try result.get()
                 let rows: (Int) -> [[[String?]]] = { stride(from: $0, to: all.count, by: 2).map { all[$0] } }
-                done(rows(0), rows(1).joined().contains { $0[1] == Self.lockedErrorNumber })
+                let warnings: [ServerWarning] = rows(1).flatMap(ServerWarning.all)
+                done(rows(0), warnings.contains { $0.number == Self.lockedErrorNumber })
             } catch {
                 fail(error)
             }

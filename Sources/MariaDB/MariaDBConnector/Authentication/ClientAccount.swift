@@ -1,3 +1,4 @@
+import ClusterModel
 import Digests
 
 /// Decides which accounts a client may log in with.
@@ -110,7 +111,7 @@ enum ClientAccount {
         done: @escaping () -> Void
     ) {
         connection.query("SHOW GRANTS") { result in
-            let grants: [String] = (try? result.get())?.rows.compactMap { $0.first ?? nil } ?? []
+            let grants: [String] = (try? result.get())?.rows.firstColumn ?? []
             let isExempt: Bool = grants.contains {
                 $0.contains(#/^GRANT ([A-Z_ ]+, )*(ALL PRIVILEGES|SUPER|CONNECTION ADMIN)(, [A-Z_ ]+)* ON \*\.\*\s/#)
             }

@@ -1,3 +1,4 @@
+import ClusterModel
 package import EventLoop
 import SystemIO
 
@@ -121,9 +122,10 @@ package final class ConnectAttempt {
             self.connection = connection
             if target.keepsAccountLimits {
                 connection.query("SELECT CURRENT_USER(), CURRENT_ROLE() LIMIT 1") { [weak connection] in
-                    if let connection, let row = (try? $0.get())?.rows.first {
-                        connection.login.currentUser = row[0]
-                        connection.login.role = row[1]
+                    if let connection, let fields = (try? $0.get())?.rows.first {
+                        var row: RowReader = RowReader(fields)
+                        connection.login.currentUser = row.optionalText()
+                        connection.login.role = row.optionalText()
                     }
                 }
                 // The setup of a reused connection would count toward an hourly limit.

@@ -10,7 +10,7 @@ import NodeLogging
 struct AccountChanges {
     private let environment: SessionEnvironment
     private let digestsSQL: String
-    private let before: Set<[String?]>
+    private let before: Set<AccountReplication.Digest>
 
     /// Calls `done` with nil if the accounts cannot be read. The comparison of accounts then reports any difference.
     ///
@@ -22,7 +22,11 @@ struct AccountChanges {
         environment.administratorConnection.query(sql) { result in
             done(
                 (try? result.get()).map {
-                    AccountChanges(environment: environment, digestsSQL: sql, before: Set($0.rows))
+                    AccountChanges(
+                        environment: environment,
+                        digestsSQL: sql,
+                        before: AccountReplication.Digest.all(in: $0.rows)
+                    )
                 }
             )
         }
@@ -32,13 +36,16 @@ struct AccountChanges {
     /// `replication.ackTimeoutMs`.
     func replicate(done: @escaping () -> Void) {
         environment.administratorConnection.query(digestsSQL) { result in
-            let changed: Set<[String?]> = (try? result.get()).map { before.symmetricDifference($0.rows) } ?? []
+            guard case .success(let found) = result else { return done() }
+            let changed: Set<AccountReplication.Digest> = before.symmetricDifference(
+                AccountReplication.Digest.all(in: found.rows)
+            )
             guard !changed.isEmpty else { return done() }
             var pending: (() -> Void)? = done
             let timer: TimerID = environment.loop.after(milliseconds: environment.settings.replication.ackTimeoutMs) {
                 pending.take()?()
             }
-            let accounts: Set<String> = Set(changed.compactMap { $0[0] })
+            let accounts: Set<String> = Set(changed.compactMap(\.account))
             AccountReplication(of: accounts.sorted(), environment.loop, environment.administratorConnection.target).run
             { result in
                 environment.loop.cancel(timer)

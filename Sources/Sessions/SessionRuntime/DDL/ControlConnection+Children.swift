@@ -12,7 +12,8 @@ extension ControlConnection {
         }
         query("\(CascadeGraph.foreignKeysSQL) HAVING \(isParent.joined(separator: " OR ")) LIMIT \(Self.childCountMax)")
         { result in
-            done(Array(Set(((try? result.get())?.rows ?? []).map(ObjectName.init)).subtracting(parents)))
+            let children: [ObjectName] = CascadeGraph.childTables(in: (try? result.get())?.rows ?? [])
+            done(Array(Set(children).subtracting(parents)))
         }
     }
 }

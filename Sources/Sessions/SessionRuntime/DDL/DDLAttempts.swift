@@ -160,14 +160,13 @@ final class DDLAttempts: ResultSink {
 
     private func readTimeouts(_ done: @escaping () -> Void) {
         lease.connection.query(Self.timeoutsSQL) { [self] result in
-            let milliseconds: [Int] = ((try? result.get())?.rows.first ?? []).compactMap {
-                Double($0 ?? "").map { Int(($0 * 1000).rounded(.up)) }
-            }
-            if milliseconds.count == 2 {
-                statementMs = milliseconds[1]
+            func milliseconds(_ seconds: String) -> Int? { Double(seconds).map { Int(($0 * 1000).rounded(.up)) } }
+            var row: RowReader = RowReader((try? result.get())?.rows.first ?? [])
+            if let lockWaitMs = milliseconds(row.text()), let statementMs = milliseconds(row.text()) {
+                self.statementMs = statementMs
                 schedule = AttemptSchedule(
                     attemptMs: environment.settings.session.ddlAttemptMs,
-                    lockWaitMs: milliseconds[0],
+                    lockWaitMs: lockWaitMs,
                     statementMs: statementMs,
                     beganMs: beganMs
                 )

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MariaDBConnector
 import SchemaCatalog
@@ -34,11 +35,14 @@ struct DDLKill {
             table'
             """
         ) { result in
-            let row: [String?] = (try? result.get())?.rows.first ?? [nil, nil, nil]
+            var row: RowReader = RowReader((try? result.get())?.rows.first ?? [])
+            let database: String = row.text()
+            let statement: String = row.text()
+            let waitsForLock: Bool = row.flag()
             let tables: [ObjectName] = Array(
-                Set(DefinitionScope.changed(byRunning: row[1] ?? "", database: row[0] ?? "").compactMap(\.table))
+                Set(DefinitionScope.changed(byRunning: statement, database: database).compactMap(\.table))
             )
-            guard row[2] == "1" else { return hasLockedChild(tables, done) }
+            guard waitsForLock else { return hasLockedChild(tables, done) }
             // A statement that still waits for its own table can be killed. Only a granted exclusive lock keeps SHOW
             // CREATE out.
             findLocked(among: tables[...], by: { "SHOW CREATE TABLE \($0)" }, done: { hasLockedChild($0, done) })

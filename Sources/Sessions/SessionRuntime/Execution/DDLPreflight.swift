@@ -16,6 +16,13 @@ struct DDLPreflight {
         case refused(ReplyError)
     }
 
+    private struct TableMetadata {
+        /// Nil if the table does not exist.
+        let table: TableDescription?
+        /// Whether one of its foreign keys changes its rows.
+        let hasCascade: Bool
+    }
+
     /// ER_TABLE_NOT_LOCKED
     private static let notLockedErrorNumber: UInt32 = 1100
 
@@ -106,11 +113,33 @@ struct DDLPreflight {
     }
 
     private func checkTableMetadata(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
-        lease.query(condition.metadataQuery(connection.charset)) { result in
-            guard case .success(let shape) = result else { return done(false) }
+        readMetadata(condition) { result in
+            guard case .success(let found) = result else { return done(false) }
             // A missing table passes the check, because the statement itself will then fail.
-            done(shape.rows.isEmpty || shape["engine"] == nil ? true : condition.isSatisfied(shape))
+            guard let table = found.table, !table.engine.isEmpty else { return done(true) }
+            done(condition.isSatisfied(by: table, hasCascade: found.hasCascade))
         }
+    }
+
+    private func readMetadata(
+        _ condition: TablePrecondition,
+        _ done: @escaping (Result<TableMetadata, DatabaseError>) -> Void
+    ) {
+        let description: TableQuery = condition.tableQuery(connection.charset)
+        var results: [[[String?]]] = []
+        func run(_ statements: ArraySlice<String>) {
+            guard let sql = statements.first else {
+                let table: TableDescription? = description.tables(in: results).first
+                return done(.success(TableMetadata(table: table, hasCascade: results.last?.isEmpty == false)))
+            }
+            lease.query(sql) { result in
+                do throws(DatabaseError) { results.append(try result.get().rows) } catch {
+                    return done(.failure(error))
+                }
+                run(statements.dropFirst())
+            }
+        }
+        run((description.statements + [condition.cascadeSQL(connection.charset)])[...])
     }
 
     /// Uses the administrator's connection, because the client may not see all databases.
@@ -150,13 +179,14 @@ struct DDLPreflight {
     }
 
     private func checkRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
-        lease.query(condition.metadataQuery(connection.charset)) { metadata in
-            guard case .success(let shape) = metadata else { return done(false) }
+        readMetadata(condition) { metadata in
+            guard case .success(let found) = metadata else { return done(false) }
             let sqlMode: String = connection.session.sqlMode ?? environment.defaults.sqlMode
-            let keepsZero: Bool =
-                shape["keeps_zero"] == "1" || condition.hasSessionSQLMode && sqlMode.contains("NO_AUTO_VALUE_ON_ZERO")
-            lease.query(condition.offendingRowQuery(isVersioned: shape["versioned"] == "1", keepsZero: keepsZero)) {
-                result in
+            // The server keeps the zeros of a column that has AUTO_INCREMENT already.
+            let isNumbered: Bool = found.table?.columns.contains { $0.isMarked && $0.isAutoIncrement } == true
+            let keepsZero: Bool = isNumbered || condition.hasSessionSQLMode && sqlMode.contains("NO_AUTO_VALUE_ON_ZERO")
+            let isVersioned: Bool = found.table?.isVersioned == true
+            lease.query(condition.offendingRowQuery(isVersioned: isVersioned, keepsZero: keepsZero)) { result in
                 done((try? result.get())?.rows.isEmpty == true)
             }
         }
@@ -169,44 +199,32 @@ extension TablePrecondition {
         (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table)
     }
 
-    /// Returns a query for one row of table metadata. If the table does not exist, the row is missing or its engine is
-    /// NULL.
-    fileprivate func metadataQuery(_ charset: String) -> [UInt8] {
-        let schema = database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
-        let name = SQLText.hexLiteral(table, in: charset)
-        let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(name)"
-        let dropped =
-            droppedKeyAndColumnNames.isEmpty
-            ? ""
-            : """
-             AND INDEX_NAME NOT IN \
-            (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))
-            """
-        let droppedColumns =
-            droppedKeyAndColumnNames.isEmpty
-            ? ""
-            : """
-             AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND \
-            COLUMN_NAME IN \
-            (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ","))))
-            """
-        // The server keeps the zeros of a column that has AUTO_INCREMENT already.
-        let keepsZero: String = """
-            EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND EXTRA LIKE '%auto_increment%' \
-            AND COLUMN_NAME=\(SQLText.hexLiteral(numberedColumn ?? [], in: charset)))
-            """
-        let text = """
-            SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, (SELECT TABLE_TYPE='SYSTEM \
-            VERSIONED' FROM information_schema.TABLES WHERE \(place)) AS versioned, (SELECT COUNT(*) FROM \
-            information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0\(dropped)\(droppedColumns)) AS uniques, \
-            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND INDEX_TYPE='SPATIAL') AS \
-            spatial_keys, EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE \(place) AND COLUMN_KEY='PRI') AS \
-            is_ordered, \(numberedColumn == nil ? "0" : keepsZero) AS keeps_zero, (SELECT COUNT(*) FROM \
-            information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA=\(schema) AND TABLE_NAME=\(name) AND \
-            (DELETE_RULE LIKE 'SET%' OR DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE')) AS \
-            cascades
-            """
-        return Array(text.utf8)
+    /// The query marks the column that the statement numbers, and the keys that it drops or takes a column from.
+    fileprivate func tableQuery(_ charset: String) -> TableQuery {
+        let dropped: String = droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(
+            separator: ","
+        )
+        return TableQuery(
+            where: catalogCondition(schemaColumn: "TABLE_SCHEMA", charset),
+            [.columns, .indexes, .indexTypes],
+            markedColumns: numberedColumn.map { "COLUMN_NAME=\(SQLText.hexLiteral($0, in: charset))" } ?? "FALSE",
+            markedKeyParts: dropped.isEmpty ? "FALSE" : "INDEX_NAME IN (\(dropped)) OR COLUMN_NAME IN (\(dropped))",
+            isForClientSession: true
+        )
+    }
+
+    /// Returns a query that finds a row if a foreign key changes the table's rows.
+    fileprivate func cascadeSQL(_ charset: String) -> String {
+        """
+        SELECT 1 FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE \
+        \(catalogCondition(schemaColumn: "CONSTRAINT_SCHEMA", charset)) AND (DELETE_RULE LIKE 'SET%' OR \
+        DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE') LIMIT 1
+        """
+    }
+
+    private func catalogCondition(schemaColumn: String, _ charset: String) -> String {
+        let schema: String = database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
+        return "\(schemaColumn)=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(table, in: charset))"
     }
 
     private var numberedColumn: [UInt8]? { if case .isNumbered(let column)? = exemption { column } else { nil } }
@@ -235,18 +253,19 @@ extension TablePrecondition {
     }
 
     /// Whether the metadata satisfies the precondition. Returns nil if that depends on the table's rows.
-    fileprivate func isSatisfied(_ shape: SmallResult) -> Bool? {
-        if exemption == .hasNoUniqueKey, shape["uniques"] == "0" { return true }
-        let isInnoDB = shape["engine"] == "InnoDB"
+    fileprivate func isSatisfied(by described: TableDescription, hasCascade: Bool) -> Bool? {
+        let keepsUniqueKey: Bool = described.indexes.contains { $0.isUnique && !$0.isMarked }
+        if exemption == .hasNoUniqueKey, !keepsUniqueKey { return true }
+        let isInnoDB: Bool = described.engine == "InnoDB"
         switch requirement {
         case .isEmpty: return nil
         // The server shows a unique key as `PRI` if InnoDB orders the rows by it. A key on a prefix or a hash does not.
-        case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
-        case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
-        case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
+        case .hasStableRowOrder: return isInnoDB && described.columns.contains(where: \.isInPrimaryKey) ? true : nil
+        case .hasUniqueKey: return !isInnoDB || keepsUniqueKey
+        case .hasUniqueKeyIfSpatial: return keepsUniqueKey || !described.indexes.contains { $0.type == "SPATIAL" }
         case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns: return true
-        case .hasNoCascade: return shape["cascades"] == "0"
-        case .isUnversioned: return shape["versioned"] != "1"
+        case .hasNoCascade: return !hasCascade
+        case .isUnversioned: return !described.isVersioned
         }
     }
 }

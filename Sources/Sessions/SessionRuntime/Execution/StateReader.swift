@@ -10,6 +10,17 @@ import StatementGate
 /// Its queries use no table, so they leave the statement's warnings in place. They use VALUES instead of SELECT, which
 /// leaves `FOUND_ROWS()` in place too. They overwrite `ROW_COUNT()`, which is saved first.
 struct StateReader {
+    /// The fields of `countColumns`.
+    struct Counts {
+        let rowCount: Int64
+        let insertID: UInt64?
+
+        init(_ row: inout RowReader) {
+            rowCount = row.number() ?? 0
+            insertID = row.number()
+        }
+    }
+
     private static let counts = ["ROW_COUNT()", "LAST_INSERT_ID()"]
     /// The first columns of a row for `saveCounts`.
     static let countColumns: String = counts.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")
@@ -160,9 +171,14 @@ struct StateReader {
         }
     }
 
-    func saveCounts(_ row: [String?]) {
-        if scope.localState.savedRowCount == nil { scope.localState.saveRowCount(row[0].flatMap { Int64($0) } ?? 0) }
-        guard let id = row[1].flatMap({ UInt64($0) }) else { return }
+    func saveCounts(_ fields: [String?]) {
+        var row: RowReader = RowReader(fields)
+        save(Counts(&row))
+    }
+
+    func save(_ counts: Counts) {
+        if scope.localState.savedRowCount == nil { scope.localState.saveRowCount(counts.rowCount) }
+        guard let id = counts.insertID else { return }
         // A connection that has not been given the session's value yet has another.
         guard lease.connection.session.insertID == scope.localState.lastInsertID else { return }
         scope.localState.insertIDReported(id)
@@ -172,9 +188,13 @@ struct StateReader {
     private func settings(_ names: [String], _ found: SmallResult) -> [SessionSetting] {
         var settings: [SessionSetting] = []
         var assignments: [(name: String, literal: String)] = []
+        var row: RowReader = RowReader(found.rows.first ?? [])
+        row.skip(Self.counts.count)
         for (index, name) in names.enumerated() {
-            let column = Self.counts.count + 2 * index
-            let value = found.rows[0][column + 1]
+            // Each variable has a column for its type, and then one for its value.
+            let column: Int = Self.counts.count + 2 * index
+            row.skip()
+            let value: String? = row.optionalText()
             switch name {
             case VariableAssignments.accessMode: settings.append(value == "1" || value == "ON" ? .readOnly : .readWrite)
             case VariableAssignments.isolation:

@@ -29,11 +29,7 @@ struct SessionDefaults: Equatable {
     var variables: [String: String] { readVariables.merging(["sql_mode": sqlMode]) { $1 } }
 
     init(_ found: SmallResult? = nil) {
-        self.init(
-            variables: found.map {
-                Dictionary($0.rows.filter { $0.count == 2 }.map { ($0[0] ?? "", $0[1] ?? "") }) { $1 }
-            }
-        )
+        self.init(variables: found.map { Dictionary($0.rows.namedValues.map { ($0.name, $0.value ?? "") }) { $1 } })
     }
 
     init(variables found: [String: String]?) {

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MariaDBConnector
 import NodeConfig
@@ -28,10 +29,14 @@ final class ActivityProbe {
         done: @escaping (ActivitySample) -> Void
     ) {
         var isDone: Bool = false
-        func finish(_ answer: [[String?]]) {
+        func finish(_ threads: [ActivitySample.Thread]) {
             guard !isDone else { return }
             isDone = true
-            var sample: ActivitySample = ActivitySample(sessions, answer: answer, delayMs: EventLoop.nowMs() - seenAtMs)
+            var sample: ActivitySample = ActivitySample(
+                sessions,
+                threads: threads,
+                delayMs: EventLoop.nowMs() - seenAtMs
+            )
             if !isForOperator { addPlans(to: &sample) }
             done(sample)
         }
@@ -43,7 +48,7 @@ final class ActivityProbe {
         let timer: TimerID = environment.loop.after(milliseconds: Self.timeoutMs) { finish([]) }
         query(ActivitySample.threadsSQL) { [loop = environment.loop] in
             loop.cancel(timer)
-            finish($0?.rows ?? [])
+            finish($0?.rows.decode(ActivitySample.Thread.init) ?? [])
         }
     }
 

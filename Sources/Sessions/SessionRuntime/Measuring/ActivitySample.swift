@@ -1,3 +1,4 @@
+import ClusterModel
 import SessionMachine
 import StatementGate
 package import Telemetry
@@ -5,7 +6,7 @@ package import Telemetry
 /// Joins what the sessions know with what the database knows, to find each statement's wait and its blocker.
 package struct ActivitySample: Sendable {
     /// A connection of the database that runs a statement, or has a transaction.
-    private struct Thread {
+    struct Thread {
         let id: UInt, queryID: String, user: String, state: String, database: String
         let elapsedMs: Int
         let isRunning: Bool, waitsForRow: Bool
@@ -14,17 +15,22 @@ package struct ActivitySample: Sendable {
         /// The statement, if replication runs DDL.
         let replicatedSQL: String?
 
-        init?(_ row: [String?]) {
-            guard row.count == 12, let id = row[0].flatMap({ UInt($0) }) else { return nil }
-            (self.id, queryID, user, state, elapsedMs) = (
-                id, row[1] ?? "", row[2] ?? "", row[3] ?? "", Int(row[4] ?? "") ?? 0
-            )
-            (isRunning, waitsForRow, blocker, isBlockerGuessed) = (
-                row[5] == "1", row[6] == "1", row[7].flatMap { UInt($0) }, row[8] == "1"
-            )
-            (database, progressPercent, replicatedSQL) = (
-                row[11] ?? "", Int(row[9] ?? "").flatMap { $0 > 0 ? $0 : nil }, row[10]
-            )
+        /// Reads a row of `threadsSQL`.
+        init?(_ row: inout RowReader) {
+            guard let id: UInt = row.number() else { return nil }
+            self.id = id
+            queryID = row.text()
+            user = row.text()
+            state = row.text()
+            elapsedMs = row.number() ?? 0
+            isRunning = row.flag()
+            waitsForRow = row.flag()
+            blocker = row.number()
+            isBlockerGuessed = row.flag()
+            let percent: Int = row.number() ?? 0
+            progressPercent = percent > 0 ? percent : nil
+            replicatedSQL = row.optionalText()
+            database = row.text()
         }
     }
 
@@ -55,10 +61,9 @@ package struct ActivitySample: Sendable {
     package internal(set) var plans: [String: [DigestActivity.PlanRow]] = [:]
 
     /// - Parameters:
-    ///   - answer: the result of `threadsSQL`, or empty if the database was not asked.
+    ///   - threads: the result of `threadsSQL`, or empty if the database was not asked.
     ///   - delayMs: the time between the two views. A statement that is younger in the database is another one.
-    init(_ sessions: [ActiveSession], answer: [[String?]], delayMs: Int) {
-        let threads: [Thread] = answer.compactMap(Thread.init)
+    init(_ sessions: [ActiveSession], threads: [Thread], delayMs: Int) {
         let threadsByID: [UInt?: Thread] = Dictionary(threads.map { ($0.id, $0) }) { first, _ in first }
         // Only the first commit of a group shows this state.
         let isQuorumAwaited: Bool = threads.contains { $0.state.contains("semi-sync") }

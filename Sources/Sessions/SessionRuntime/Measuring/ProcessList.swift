@@ -34,12 +34,50 @@ enum ProcessList {
         ("TIME_MS", "DECIMAL(22,3)"), ("STAGE", "TINYINT"), ("MAX_STAGE", "TINYINT"), ("PROGRESS", "DECIMAL(7,3)"),
         ("MEMORY_USED", "BIGINT"), ("MAX_MEMORY_USED", "BIGINT"), ("EXAMINED_ROWS", "BIGINT"), ("QUERY_ID", "BIGINT"),
     ]
-    private enum Field { static let id = 0, user = 1, command = 4, state = 6, info = 7, stage = 9, queryID = 15 }
+
+    /// A row with `columns`. Between nodes, a further field is set if the session is forwarded.
+    private struct Process {
+        /// The number of columns from STAGE to EXAMINED_ROWS.
+        static let measureCount: Int = 6
+
+        let id: UInt
+        let user: String?, host: String?, database: String?
+        var command: String?
+        let seconds: String?
+        var state: String?
+        let statement: String?
+        let milliseconds: String?
+        var measures: [String?]
+        var queryID: String?
+        let isForwarded: Bool
+
+        var fields: [String?] {
+            let head: [String?] = ["\(id)", user, host, database, command, seconds, state, statement, milliseconds]
+            return head + measures + [queryID, isForwarded ? "forwarded" : nil]
+        }
+
+        static func decode(_ row: inout RowReader) -> Process? {
+            guard let id: UInt = row.number() else { return nil }
+            return Process(
+                id: id,
+                user: row.optionalText(),
+                host: row.optionalText(),
+                database: row.optionalText(),
+                command: row.optionalText(),
+                seconds: row.optionalText(),
+                state: row.optionalText(),
+                statement: row.optionalText(),
+                milliseconds: row.optionalText(),
+                measures: (0..<measureCount).map { _ in row.optionalText() },
+                queryID: row.optionalText(),
+                isForwarded: row.optionalText() != nil
+            )
+        }
+    }
 
     // MARK: One node's rows
 
-    /// Calls `done` with this node's rows, even if its database hangs. Each row ends with a field that is set if the
-    /// session is forwarded.
+    /// Calls `done` with this node's rows, even if its database hangs.
     static func rows(
         _ sessions: [Session],
         includingDatabaseThreads: Bool,
@@ -47,9 +85,9 @@ enum ProcessList {
         done: @escaping ([[String?]]) -> Void
     ) {
         var pending: [Session]? = sessions
-        func finish(_ threads: [[String?]]) {
+        func finish(_ threads: [Process]) {
             if let sessions = pending.take() {
-                done(rows(sessions, threads: threads, includingDatabaseThreads: includingDatabaseThreads))
+                done(processes(sessions, threads, includingDatabaseThreads: includingDatabaseThreads).map(\.fields))
             }
         }
         let fields = columns.map { $0.name == "INFO" ? "LEFT(INFO, 1000)" : $0.name }.joined(separator: ", ")
@@ -57,39 +95,43 @@ enum ProcessList {
         environment.administratorConnection.query(
             "SELECT \(fields) FROM information_schema.PROCESSLIST WHERE COMMAND <> 'Sleep'"
         ) {
-            finish((try? $0.get().rows) ?? [])
+            finish((try? $0.get().rows.decode(Process.decode)) ?? [])
         }
     }
 
-    private static func rows(_ sessions: [Session], threads: [[String?]], includingDatabaseThreads: Bool) -> [[String?]]
+    private static func processes(_ sessions: [Session], _ threads: [Process], includingDatabaseThreads: Bool)
+        -> [Process]
     {
-        var threadsByID = Dictionary(threads.map { ($0[Field.id].flatMap { UInt($0) }, $0) }) { first, _ in first }
+        var threadsByID: [UInt: Process] = Dictionary(threads.map { ($0.id, $0) }) { first, _ in first }
         let listed = sessions.sorted {
             ($0.statement == nil ? 1 : 0, $0.id.rawValue) < ($1.statement == nil ? 1 : 0, $1.id.rawValue)
         }.prefix(
             rowCountMax
         )
         let bytesEach = min(65_535, statementBytesMax / max(1, listed.count { $0.statement != nil }))
-        let rows = listed.map { session -> [String?] in
-            let thread = session.connectionID.flatMap { threadsByID.removeValue(forKey: $0) }
-            let isRunning = session.statement != nil
-            let state: String? = session.isWaitingAside ? "Waiting for table metadata lock" : thread?[Field.state]
-            let head: [String?] = [
-                "\(session.id.rawValue)", session.user, session.host, session.database,
-                isRunning ? thread?[Field.command] ?? "Query" : "Sleep", "\(session.elapsedMs / 1000)",
-                isRunning ? state ?? "" : "",
-                session.statement.map { String(decoding: trimmed($0).prefix(bytesEach), as: UTF8.self) },
-                "\(session.elapsedMs)",
-            ]
-            var row =
-                head
-                + (thread.map { Array($0[Field.stage...]) } ?? Array(repeating: "0", count: columns.count - Field.stage))
+        let own: [Process] = listed.map { session in
+            let thread: Process? = session.connectionID.flatMap { threadsByID.removeValue(forKey: $0) }
+            let isRunning: Bool = session.statement != nil
+            let state: String? = session.isWaitingAside ? "Waiting for table metadata lock" : thread?.state
             // KILL QUERY ID acts on the database of the node that receives it.
-            if !includingDatabaseThreads { row[Field.queryID] = "0" }
-            return row + [session.isForwarded ? "forwarded" : nil]
+            let queryID: String? = includingDatabaseThreads ? thread?.queryID : nil
+            return Process(
+                id: UInt(session.id.rawValue),
+                user: session.user,
+                host: session.host,
+                database: session.database,
+                command: isRunning ? thread?.command ?? "Query" : "Sleep",
+                seconds: "\(session.elapsedMs / 1000)",
+                state: isRunning ? state ?? "" : "",
+                statement: session.statement.map { String(decoding: trimmed($0).prefix(bytesEach), as: UTF8.self) },
+                milliseconds: "\(session.elapsedMs)",
+                measures: thread?.measures ?? Array(repeating: "0", count: Process.measureCount),
+                queryID: queryID ?? "0",
+                isForwarded: session.isForwarded
+            )
         }
-        let others = threadsByID.values.filter { $0[Field.user] != "ddbnode_admin" }.map { $0 + [nil] }
-        return rows + (includingDatabaseThreads ? others : [])
+        guard includingDatabaseThreads else { return own }
+        return own + threadsByID.values.filter { $0.user != "ddbnode_admin" }
     }
 
     /// The server lists a statement without the white space around it, and without final semicolons.
@@ -104,24 +146,28 @@ enum ProcessList {
     ///
     /// - Parameter user: the only user whose rows are included, or nil for all rows.
     static func table(_ rows: [[String?]], restrictedTo user: String?) -> String {
-        var merged: [UInt: [String?]] = [:]
-        for row in rows where row.count == columns.count + 1 && (user == nil || row[Field.user] == user) {
-            guard let id = row[Field.id].flatMap({ UInt($0) }) else { continue }
-            guard let other = merged[id] else {
-                merged[id] = row
+        var merged: [UInt: Process] = [:]
+        let processes: [Process] = rows.filter { $0.count == columns.count + 1 }.decode(Process.decode)
+        for process in processes where user == nil || process.user == user {
+            guard let other = merged[process.id] else {
+                merged[process.id] = process
                 continue
             }
             // The client's node knows the session, and the master knows what its statement is doing.
-            var (own, forwarded) = row[columns.count] == nil ? (row, other) : (other, row)
-            for field in [Field.command, Field.state] + Array(Field.stage..<columns.count) where own[Field.info] != nil
-            {
-                own[field] = forwarded[field]
+            var own: Process = process.isForwarded ? other : process
+            let forwarded: Process = process.isForwarded ? process : other
+            if own.statement != nil {
+                own.command = forwarded.command
+                own.state = forwarded.state
+                own.measures = forwarded.measures
+                own.queryID = forwarded.queryID
             }
-            merged[id] = own
+            merged[process.id] = own
         }
         let json =
             "["
-            + merged.sorted { $0.key < $1.key }.map { "[\($0.value.map(jsonValue).joined(separator: ","))]" }.joined(
+            + merged.sorted { $0.key < $1.key }.map { "[\($0.value.fields.map(jsonValue).joined(separator: ","))]" }
+            .joined(
                 separator: ","
             ) + "]"
         let definitions = columns.enumerated().map { index, column in

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MariaDBConnector
 
@@ -24,9 +25,22 @@ package struct SessionRow: Sendable {
     let waitingFor: String?
     let statement: MeasuredStatement?
 
-    /// Lists the database's busy connections: the ID, the state, and the ID of a connection that blocks it with a row
-    /// lock.
-    static let busyConnectionsSQL = """
+    /// A row of `busyConnectionsSQL`.
+    private struct BusyConnection {
+        let id: UInt
+        let state: String?
+        /// The connection that blocks this one with a row lock.
+        let blockerID: UInt?
+
+        init?(_ row: inout RowReader) {
+            guard let id: UInt = row.number() else { return nil }
+            self.id = id
+            state = row.optionalText()
+            blockerID = row.number()
+        }
+    }
+
+    private static let busyConnectionsSQL = """
         SELECT p.ID, p.STATE, MIN(b.trx_mysql_thread_id) FROM information_schema.PROCESSLIST p \
         LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID AND t.trx_state = 'LOCK WAIT' \
         LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id \
@@ -46,28 +60,28 @@ package struct SessionRow: Sendable {
             return done(makeRows(sessions, []))
         }
         var pending: [SessionRow]? = sessions
-        func finish(_ answer: [[String?]]) { if let all = pending.take() { done(makeRows(all, answer)) } }
+        func finish(_ busy: [BusyConnection]) { if let all = pending.take() { done(makeRows(all, busy)) } }
         environment.loop.after(milliseconds: databaseTimeoutMs) { finish([]) }
-        environment.administratorConnection.query(busyConnectionsSQL) { finish((try? $0.get().rows) ?? []) }
+        environment.administratorConnection.query(busyConnectionsSQL) {
+            finish((try? $0.get().rows.decode(BusyConnection.init)) ?? [])
+        }
     }
 
     /// Builds the rows of `.sessions`, sorted by state and then by the longest time in that state.
-    /// - Parameter answer: the result of `busyConnectionsSQL`, or empty if the database did not answer.
-    static func makeRows(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
-        let holders = Dictionary(
-            sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }
-        ) { first, _ in
-            first
-        }
+    /// - Parameter busy: empty if the database did not answer.
+    private static func makeRows(_ sessions: [SessionRow], _ busy: [BusyConnection]) -> [[String?]] {
+        let holders: [UInt: UInt32] = Dictionary(
+            sessions.compactMap { session in session.databaseConnectionID.map { ($0, session.sessionID) } }
+        ) { first, _ in first }
         var waits: [UInt?: String] = [:]
-        for row in answer where row.count == 3 {
-            guard let connection = row[0].flatMap({ UInt($0) }) else { continue }
-            let lock = row[2].map {
-                "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)")
+        for connection in busy {
+            if let blocker = connection.blockerID {
+                let holder: String = holders[blocker].map { "session \($0)" } ?? "database connection \(blocker)"
+                waits[connection.id] = "a row lock of " + holder
+            } else if let state = connection.state {
+                waits[connection.id] =
+                    state.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \(state)"
             }
-            waits[connection] =
-                lock
-                ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
         }
         let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax)
             .map {

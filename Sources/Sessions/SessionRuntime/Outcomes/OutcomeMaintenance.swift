@@ -117,7 +117,7 @@ import NodeLogging
         guard !lost.isEmpty else { return }
         context.database.control.query(OutcomeTable.existingThreadsSQL(lost)) { [outcomes] result in
             guard case .success(let found) = result else { return }
-            let existing: [UInt] = found.rows.compactMap { UInt($0[0] ?? "") }
+            let existing: [UInt] = found.rows.decode { $0.number() }
             outcomes.forgetLostConnections(Set(lost).subtracting(existing))
         }
     }

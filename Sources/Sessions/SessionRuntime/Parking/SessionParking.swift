@@ -1,3 +1,4 @@
+import ClusterModel
 import LocalDatabase
 import MariaDBConnector
 import SchemaCatalog
@@ -64,17 +65,20 @@ final class SessionParking {
             connections.recordStatus(of: connection)
             done()
         }
-        var counts: [String?]?
+        var counts: StateReader.Counts?
+        var foundRows: UInt64?
         lease.query("VALUES (\(StateReader.countColumns), CAST(FOUND_ROWS() AS BINARY)) LIMIT 1") {
-            counts = (try? $0.get())?.rows.first
+            var row: RowReader = RowReader((try? $0.get())?.rows.first ?? [])
+            counts = StateReader.Counts(&row)
+            foundRows = row.number()
         }
         connections.copyConditions(of: connection)
         lease.query("DO 0") { [self] _ in
-            guard let row = counts, let foundRows = row[2].flatMap({ UInt64($0) }) else {
+            guard let counts, let foundRows else {
                 scope.localState.diagnosticsLost()
                 return refuse()
             }
-            StateReader(scope: scope, lease: lease).saveCounts(row)
+            StateReader(scope: scope, lease: lease).save(counts)
             // An error has no status flags, so this reply may be the first to show a transaction.
             guard !connection.inTransaction else { return refuse() }
             copyVariables(lease) { [self] isCopied in

@@ -6,6 +6,7 @@ import MariaDBConnector
 import MySQLProtocol
 import NodeCore
 import ReplicationLog
+import SchemaCatalog
 import SessionMachine
 import StatementGate
 
@@ -103,38 +104,48 @@ struct InsertIDCheck {
         let literal: ([UInt8]) -> String = {
             "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)"
         }
-        let (schema, table): (String, String) = (literal(database), literal(insert.table))
-        let isOwnTable: String = "TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table)"
+        let schema: String = literal(database)
+        let table: String = literal(insert.table)
         let functions: [String] = insert.calledNames.map { literal($0) + " COLLATE utf8mb3_general_ci" } + ["NULL"]
-        // A view has no index.
-        let sql: String = """
-            SET STATEMENT max_statement_time=2 FOR SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ORDINAL_POSITION AS \
-            ordinal, DATA_TYPE AS type, COLUMN_NAME AS field, @@GLOBAL.auto_increment_increment AS increment FROM \
-            information_schema.COLUMNS WHERE \(isOwnTable) AND EXTRA LIKE '%auto_increment%' AND COLUMN_NAME IN \
-            (SELECT MIN(COLUMN_NAME) FROM information_schema.STATISTICS WHERE \(isOwnTable) AND NON_UNIQUE = 0 GROUP \
-            BY INDEX_NAME HAVING COUNT(*) = 1) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE \
-            EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') AND \
-            NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name IN \
-            (\(functions.joined(separator: ", "))))
+        let description: TableQuery = TableQuery(
+            where: "TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table)",
+            [.columns, .indexes],
+            columnCondition: "EXTRA LIKE '%auto_increment%'"
+        )
+        // This has no row if a trigger or a stored function could draw values too.
+        let incrementSQL: String = """
+            SELECT @@GLOBAL.auto_increment_increment FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM \
+            information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND \
+            EVENT_MANIPULATION = 'INSERT') AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name \
+            IN (\(functions.joined(separator: ", "))))
             """
-        environment.administratorConnection.query(sql) {
-            if lease.isActive { done((try? $0.get()).flatMap { column($0, of: insert) }) }
+        let statements: [String] = (description.statements + [incrementSQL]).map {
+            "SET STATEMENT max_statement_time=2 FOR " + $0
+        }
+        environment.administratorConnection.queryInOrder(statements) { result in
+            guard lease.isActive else { return }
+            let results: [[[String?]]] = (try? result.get()) ?? []
+            let tables: [TableDescription] = description.tables(in: results)
+            let increment: UInt64? = results.last?.firstColumn.first.flatMap { UInt64($0) }
+            guard tables.count == 1, let described = tables.first, let increment else { return done(nil) }
+            done(column(of: described, globalIncrement: increment, for: insert))
         }
     }
 
-    private func column(_ found: SmallResult, of insert: PlainInsert) -> Column? {
-        guard found.rows.count == 1, let database = found["db"], let table = found["name"],
-            let ordinal = found["ordinal"].flatMap({ Int($0) }), let bytes = Self.bytesByType[found["type"] ?? ""]
-        else { return nil }
-        let increments: [String?] = [
-            found["increment"], lease.connection.session.variables["auto_increment_increment"],
-        ]
+    private func column(of table: TableDescription, globalIncrement: UInt64, for insert: PlainInsert) -> Column? {
+        guard let numbered = table.columns.first, let bytes = Self.bytesByType[numbered.type] else { return nil }
+        // A view has no index.
+        let isUnique: Bool = table.indexes.contains { $0.isUnique && $0.columns == [numbered.name] }
+        guard isUnique else { return nil }
+        let sessionIncrement: UInt64? = lease.connection.session.variables["auto_increment_increment"].flatMap {
+            UInt64($0)
+        }
         return Column(
-            table: TableMap.Name(database: database, table: table),
-            index: ordinal - 1,
+            table: TableMap.Name(database: table.name.database, table: table.name.name),
+            index: numbered.position - 1,
             bytes: bytes,
-            increment: increments.compactMap { $0.flatMap { UInt64($0) } }.max() ?? 1,
-            isConsecutive: !insert.mayMixExplicitValues(inColumn: found["field"] ?? "", isFirst: ordinal == 1)
+            increment: max(globalIncrement, sessionIncrement ?? 0),
+            isConsecutive: !insert.mayMixExplicitValues(inColumn: numbered.name, isFirst: numbered.position == 1)
         )
     }
 }

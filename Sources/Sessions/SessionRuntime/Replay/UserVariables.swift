@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The SQL that copies a connection's user variables by value, with their types and collations.
 struct UserVariables {
     private static let countMax: Int = 1000
@@ -17,8 +19,10 @@ struct UserVariables {
     /// Returns nil if there are too many variables, or if a name could mean something else in another character set.
     init?(_ rows: [[String?]]) {
         guard rows.count <= Self.countMax else { return nil }
-        for row in rows {
-            guard let name = row[0], let type = row[1], name.count < Self.listedNameLength else { return nil }
+        for fields in rows {
+            var row: RowReader = RowReader(fields)
+            guard let name = row.optionalText(), let type = row.optionalText() else { return nil }
+            guard name.count < Self.listedNameLength else { return nil }
             guard name.utf8.allSatisfy({ (0x20..<0x7f).contains($0) && !"`\\".utf8.contains($0) }) else { return nil }
             variables.append(("@`\(name)`", type))
         }
@@ -40,16 +44,17 @@ struct UserVariables {
     }
 
     /// Returns the list for a SET statement, or nil if a value is too large or of an unknown type.
-    func assignments(_ row: [String?]) -> String? {
-        guard row.count == 3 * variables.count,
-            variables.indices.reduce(0, { $0 + (row[3 * $1]?.utf8.count ?? 0) }) <= 2 * Self.bytesMax
-        else {
-            return nil
-        }
+    func assignments(_ fields: [String?]) -> String? {
+        var row: RowReader = RowReader(fields)
+        var digitCount: Int = 0
         var list: [String] = []
-        for (index, variable) in variables.enumerated() {
-            guard let charset = row[3 * index + 1], let collation = row[3 * index + 2],
-                let literal = Self.literal(row[3 * index], type: variable.type, charset: charset, collation: collation)
+        for variable in variables {
+            let text: String? = row.optionalText()
+            digitCount += text?.utf8.count ?? 0
+            // A byte takes two hexadecimal digits.
+            guard digitCount <= 2 * Self.bytesMax else { return nil }
+            guard let charset = row.optionalText(), let collation = row.optionalText(),
+                let literal = Self.literal(text, type: variable.type, charset: charset, collation: collation)
             else { return nil }
             list.append("\(variable.name)=\(literal)")
         }

@@ -153,7 +153,7 @@ import SchemaCatalog
         connection.query(SequenceMarks.stateSQL(sequence)) { [self] result in
             var (marks, locked): ([ObjectName: SequenceMark], Set<ObjectName>) = (marks, locked)
             switch result {
-            case .success(let found): marks[sequence] = found.rows.first.flatMap(SequenceMark.init)
+            case .success(let found): marks[sequence] = found.rows.first.flatMap(SequenceState.init)?.mark
             case .failure(let error) where error.isMissingSequence: marks[sequence] = nil
             case .failure(let error) where error.number == Self.lockedErrorNumber: locked.insert(sequence)
             case .failure(let error): return fail(round, error)

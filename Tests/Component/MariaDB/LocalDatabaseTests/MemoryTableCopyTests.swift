@@ -7,6 +7,7 @@ import Testing
 
 @LoopActor struct MemoryTableCopyTests {
     private let copy = MemoryTableCopy(of: ObjectName(database: "test", name: "t"))
+    private let columns = ["id", "u", "wide"]
 
     private func connect(_ server: TestServer) async throws -> ControlConnection {
         try await onLoop { loop in
@@ -65,7 +66,7 @@ import Testing
         try await withTable { server, locker, id in
             let connection = try await connect(server)
             let before = try await state(server)
-            let steps = copy.steps(lockHolder: id)
+            let steps = copy.steps(columns: columns, lockHolder: id)
             for count in 1...steps.count {
                 try await server.sql("RESET MASTER")
                 try await run(copy.lockSQL, on: locker)
@@ -91,13 +92,13 @@ import Testing
         try await withTable { server, _, id in
             let connection = try await connect(server)
             await #expect(throws: DatabaseError.self) {
-                try await run([MemoryTableCopy.block(copy.steps(lockHolder: 0))], on: connection)
+                try await run([MemoryTableCopy.block(copy.steps(columns: columns, lockHolder: 0))], on: connection)
             }
             try await run([copy.cleanupSQL], on: connection)
             #expect(try await server.sql("SHOW TABLES FROM ddbnode LIKE 'memory%'").rows.isEmpty)
             try await server.sql("CREATE TRIGGER test.seen AFTER DELETE ON test.t FOR EACH ROW DO 0")
             await #expect(throws: DatabaseError.self) {
-                try await run([MemoryTableCopy.block(copy.steps(lockHolder: id))], on: connection)
+                try await run([MemoryTableCopy.block(copy.steps(columns: columns, lockHolder: id))], on: connection)
             }
             #expect(try await log(server).allSatisfy { !$0.contains("RENAME") })
         }
@@ -116,7 +117,7 @@ import Testing
                 polls += 1
                 try #require(polls < 10_000)
             }
-            try await run([MemoryTableCopy.block(copy.steps(lockHolder: id))], on: connect(server))
+            try await run([MemoryTableCopy.block(copy.steps(columns: columns, lockHolder: id))], on: connect(server))
             try await run(["UNLOCK TABLES"], on: locker)
             _ = try await writer.value
             #expect(try await server.sql("SELECT COUNT(*) FROM test.t").firstField == "2189")
