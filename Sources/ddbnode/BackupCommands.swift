@@ -492,7 +492,8 @@ struct RestoreTableCommand: ParsableCommand {
                 history: moment.history,
                 skipped: moment.skipped
             )
-            (request.keepsForeignKeys, request.keepsTriggers) = (foreignKeys, triggers)
+            request.keepsForeignKeys = foreignKeys
+            request.keepsTriggers = triggers
             request.skippedTables = moment.skippedTables.isEmpty ? nil : moment.skippedTables
             try BackupClient(client, terminal).restore(request)
             return 0

@@ -60,9 +60,12 @@ struct EnableBackupCommand: ParsableCommand {
 
     func run() throws {
         var settings: BackupSettings = BackupSettings()
-        (settings.repository, settings.keyFile) = (repository, keyFile)
-        (settings.accessKeyID, settings.secretKeyFile) = (credentials.accessKeyId, credentials.secretKeyFile)
-        (settings.serverSideEncryption, settings.kmsKeyID) = (credentials.serverSideEncryption, credentials.kmsKeyId)
+        settings.repository = repository
+        settings.keyFile = keyFile
+        settings.accessKeyID = credentials.accessKeyId
+        settings.secretKeyFile = credentials.secretKeyFile
+        settings.serverSideEncryption = credentials.serverSideEncryption
+        settings.kmsKeyID = credentials.kmsKeyId
         store.apply(to: &settings)
         // The service does not have this shell's variables. A system's whole list of CAs is on every node already.
         settings = settings.completed(by: ProcessEnvironment.all)

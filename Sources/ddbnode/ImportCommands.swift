@@ -319,7 +319,8 @@ struct ExportCommand: ParsableCommand {
                 data: directory,
                 terminal
             )
-            (export.isForced, export.isConfirmed) = (force, yes)
+            export.isForced = force
+            export.isConfirmed = yes
             try export.run(datadir: datadir, optionFile: defaultsFile)
             return 0
         }

@@ -38,9 +38,8 @@ struct UpgradeCommand: ParsableCommand {
 
     func run() throws {
         let requests: [String: UpgradePlan.Request] = ["finish": .finish, "revert": .revert]
-        let (actions, nodes): ([UpgradePlan.Request], [String]) = (
-            words.compactMap { requests[$0] }, words.filter { requests[$0] == nil }
-        )
+        let actions: [UpgradePlan.Request] = words.compactMap { requests[$0] }
+        let nodes: [String] = words.filter { requests[$0] == nil }
         guard actions.count <= 1, nodes.count <= 1, nodes.allSatisfy({ $0.contains(":") || $0.contains("/") }) else {
             throw ValidationError("Give at most one of finish and revert, and one node as host:port or data directory.")
         }

@@ -48,7 +48,8 @@ import Restore
 
     /// Tests whether this node could continue the backups as master.
     package func testConfiguredRepository(done: @escaping Done) {
-        let (settings, id): (BackupSettings, Int) = (context.settings.backup, Int(context.id.rawValue))
+        let settings: BackupSettings = context.settings.backup
+        let id: Int = Int(context.id.rawValue)
         run(settings, done: done) { [access = BackupAccess(context, StoreTrouble())] () throws(OperationFailure) in
             try Self.checkUsable(settings, access, mayBeEmpty: false)
             let objects: ProbeObjects = try ProbeObjects(settings, token: .random(in: 0 ... .max))
@@ -86,7 +87,8 @@ import Restore
             let reason: String = waiting == nil ? silence : "another test of the repository is running; try again"
             return done(.failure(ReplyError(.notReady, reason)))
         }
-        (isBusy, waiting) = (true, done)
+        isBusy = true
+        waiting = done
         let timer: TimerID = context.loop.after(milliseconds: Self.timeoutMs) { [self] in
             waiting.take()?(.failure(ReplyError(.notReady, silence)))
         }

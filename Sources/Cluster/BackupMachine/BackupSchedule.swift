@@ -60,7 +60,10 @@ package struct BackupSchedule: Sendable {
     /// A failed base backup is repeated at once, before the drill.
     mutating func drillRequested() {
         isDrillRequested = true
-        if baseError.take() != nil { (isRepairDue, baseRetryAt) = (true, 0) }
+        if baseError.take() != nil {
+            isRepairDue = true
+            baseRetryAt = 0
+        }
     }
 
     mutating func baseEnded(error: String?, at now: Moment) {

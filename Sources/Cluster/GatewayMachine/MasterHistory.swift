@@ -43,14 +43,17 @@ package struct MasterHistory: Equatable, Sendable {
             self = MasterHistory()
         }
         if let id = promotion?.id, id == node.standing.undonePromotionID {
-            (promotion, epoch, undonePromotionID) = (nil, 0, id)
+            promotion = nil
+            epoch = 0
+            undonePromotionID = id
         }
         guard node.heartbeat.knowsMaster, objection(to: node) == nil else { return }
         let isLater: Bool = node.standing.promotion != promotion || node.heartbeat.epoch > epoch
         guard isLater || isFollowed else { return }
-        (promotion, epoch, members, removed) = (
-            node.standing.promotion, node.heartbeat.epoch, node.members, node.standing.removed
-        )
+        promotion = node.standing.promotion
+        epoch = node.heartbeat.epoch
+        members = node.members
+        removed = node.standing.removed
     }
 
     private func time(_ promotion: GatewayMessage.Promotion?) -> Int { promotion?.atUnixMs ?? -1 }

@@ -107,7 +107,11 @@ package struct MasterLocator {
         // One node may be known under two addresses.
         if !claimants.contains(where: { $0 == master }) { master = claimants.first }
         guard let master else { return }
-        if let excluded = unbrokenRival(of: master) { return (rivals, self.master) = ((master, excluded), nil) }
+        if let excluded = unbrokenRival(of: master) {
+            rivals = (master, excluded)
+            self.master = nil
+            return
+        }
         formerMaster = links[master]?.statement
         if let formerMaster { history.record(formerMaster, isFollowed: true) }
     }

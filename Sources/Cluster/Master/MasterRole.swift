@@ -395,7 +395,8 @@ import SystemIO
         )
         profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
         profile.verification = delegate.verificationText
-        (profile.series, profile.slaveSeries) = (context.database.series, slaves.profiles.compactMapValues(\.series))
+        profile.series = context.database.series
+        profile.slaveSeries = slaves.profiles.compactMapValues(\.series)
         profile.configurationFingerprint = context.configurationFingerprint
         for slave in slaves { slave.sendUpdate(profile) }
         membershipDriver.reviewAcks()

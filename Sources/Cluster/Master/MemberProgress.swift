@@ -18,7 +18,10 @@ struct MemberProgress {
     }
 
     mutating func acknowledged(_ position: Position, by id: NodeID) { receivedPositions[id] = position }
-    mutating func removed(_ id: NodeID) { (receivedPositions[id], shippedBytes[id]) = (nil, nil) }
+    mutating func removed(_ id: NodeID) {
+        receivedPositions[id] = nil
+        shippedBytes[id] = nil
+    }
     mutating func linkEnded(of id: NodeID, heardAtMs: Int) { heardMs[id] = max(heardMs[id] ?? .min, heardAtMs) }
 
     func received(by id: NodeID) -> Position { receivedPositions[id] ?? .start }

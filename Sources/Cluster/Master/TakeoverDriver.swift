@@ -109,7 +109,8 @@ import SystemIO
 
     private func offerToFormerSeries() {
         guard let wantedSeries, relay == nil, !hasEnded else { return }
-        let (nowMs, timeoutMs): (Int, Int) = (EventLoop.nowMs(), delegate.elections.electionTimeoutMs)
+        let nowMs: Int = EventLoop.nowMs()
+        let timeoutMs: Int = delegate.elections.electionTimeoutMs
         guard nowMs - beganMs < (lastOfferMs == nil ? 1 : 4) * timeoutMs else {
             self.wantedSeries = nil
             return watermarkMoved()
@@ -260,9 +261,8 @@ import SystemIO
     private func recordTermStart() {
         context.database.binlog.readEnd(
             scope.callback(self) { this, end in
-                let (writers, directory) = (
-                    this.journal.history.writersSinceLastWrite, this.context.replicationLog.binlogDirectory
-                )
+                let writers = this.journal.history.writersSinceLastWrite
+                let directory = this.context.replicationLog.binlogDirectory
                 this.master.termStart = end.map {
                     TermStart(predecessors: writers, binlogDirectory: directory, coordinates: $0)
                 }

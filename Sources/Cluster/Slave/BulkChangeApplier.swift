@@ -110,7 +110,9 @@ import Replication
                 canRollBack: canRollBack
             ) {
             case .plain: continue
-            case .trial(let milliseconds): (budgetMs, limits[name]) = (budgetMs + milliseconds, 2 * rows)
+            case .trial(let milliseconds):
+                budgetMs = budgetMs + milliseconds
+                limits[name] = 2 * rows
             case .index: needsIndex = true
             }
             candidates.append((name, keys))

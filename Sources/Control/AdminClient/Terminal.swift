@@ -43,7 +43,8 @@ package final class Terminal {
     package func fillScreen(_ lines: [String]) {
         var size: winsize = winsize()
         if ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) != 0 || size.ws_row < 2 || size.ws_col == 0 {
-            (size.ws_row, size.ws_col) = (24, 80)
+            size.ws_row = 24
+            size.ws_col = 80
         }
         let shown: [String] = lines.prefix(Int(size.ws_row) - 1).map {
             printableLine($0).prefix(Int(size.ws_col) - 1) + "\u{1B}[K\n"

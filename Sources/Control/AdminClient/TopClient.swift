@@ -14,7 +14,10 @@ package struct TopClient {
     private let client: ClusterClient
     private let terminal: Terminal
 
-    package init(_ client: ClusterClient, _ terminal: Terminal) { (self.client, self.terminal) = (client, terminal) }
+    package init(_ client: ClusterClient, _ terminal: Terminal) {
+        self.client = client
+        self.terminal = terminal
+    }
 
     private func send(_ request: AdminRequest) throws(CommandFailure) -> AdminReply {
         try client.send(request, to: client.overview().reportedBy)

@@ -21,7 +21,9 @@ package struct UpgradeClient {
     package var skipsBackup: Bool = false
 
     package init(_ client: ClusterClient, _ terminal: Terminal, timeoutSeconds: Int) {
-        (self.client, self.terminal, self.timeoutSeconds) = (client, terminal, timeoutSeconds)
+        self.client = client
+        self.terminal = terminal
+        self.timeoutSeconds = timeoutSeconds
     }
 
     /// Returns the exit code.
@@ -85,9 +87,8 @@ package struct UpgradeClient {
         var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: .now)
         facts.record = try state(of: master).record
         for node in cluster.members where node.isWorking { facts.origins[node.id] = try? state(of: node.id).origin }
-        (facts.hasBackups, facts.skipsBackup) = (
-            try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil, skipsBackup
-        )
+        facts.hasBackups = try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil
+        facts.skipsBackup = skipsBackup
         do throws(OperationPlan.Refusal) { return try UpgradePlan(request, in: cluster, facts) } catch {
             throw CommandFailure(error.reason)
         }
@@ -105,17 +106,27 @@ package struct UpgradeClient {
             try changeRecord { $0.backedUpAt = .now }
         case .verify:
             try verify()
-            try changeRecord { ($0.verifiedAt, $0.verifiedSeries) = (.now, plan.series) }
+            try changeRecord {
+                $0.verifiedAt = .now
+                $0.verifiedSeries = plan.series
+            }
         case .choose(let series): try choose(series)
         case .switchover(let from, let to):
             try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(from: from, to: to)
         case .finish: try changeRecord { $0.isFinished = true }
-        case .forget: try changeRecord { ($0.chosenSeries, $0.isFinished) = (nil, nil) }
+        case .forget:
+            try changeRecord {
+                $0.chosenSeries = nil
+                $0.isFinished = nil
+            }
         }
     }
 
     func choose(_ series: ServerSeries) throws(CommandFailure) {
-        try changeRecord { ($0.chosenSeries, $0.isFinished) = (series, nil) }
+        try changeRecord {
+            $0.chosenSeries = series
+            $0.isFinished = nil
+        }
     }
 
     private func changeRecord(_ change: (inout UpgradeRecord) -> Void) throws(CommandFailure) {

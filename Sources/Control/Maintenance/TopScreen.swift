@@ -47,7 +47,8 @@ package enum TopScreen {
     }
 
     package static func lines(_ report: ActivityReport) -> [String] {
-        let (period, time): (ActivityPeriod, TimeByCause) = (report.period, report.totals.time)
+        let period: ActivityPeriod = report.period
+        let time: TimeByCause = report.totals.time
         let span: String = "From \(Moment(seconds: period.since).text) to \(Moment(seconds: period.until).text), "
         let marks: [[String?]] = report.totals.marks.map {
             [Moment(seconds: $0.unixSeconds).text, $0.kind.rawValue, $0.text]

@@ -70,9 +70,11 @@ package struct UpgradePlan: Equatable, Sendable {
         guard let master = cluster.master, let masterSeries = master.series else {
             throw Refusal(reason: "the cluster has no master now; see ddbnode status")
         }
-        (self.cluster, self.master, self.masterSeries, record, now) = (
-            cluster, master, masterSeries, facts.record, facts.now
-        )
+        self.cluster = cluster
+        self.master = master
+        self.masterSeries = masterSeries
+        record = facts.record
+        now = facts.now
         nodes = cluster.members.filter { !$0.isWitness }
         series = Dictionary(
             uniqueKeysWithValues: nodes.compactMap { node in

@@ -23,7 +23,9 @@ package struct Export {
 
     /// - Parameter settings: the node's own, combined with the cluster's.
     package init(_ settings: NodeSettings, data: String, _ terminal: Terminal) {
-        (self.settings, self.data, self.terminal) = (settings, Installation.absolute(data), terminal)
+        self.settings = settings
+        self.data = Installation.absolute(data)
+        self.terminal = terminal
     }
 
     private var database: String { data + "/mariadb" }
@@ -35,9 +37,8 @@ package struct Export {
     ///   - datadir: nil leaves the files where they are.
     ///   - optionFile: nil stands for `my.cnf` in the node's data directory.
     package func run(datadir: String?, optionFile: String?) throws(CommandFailure) {
-        let (target, file): (String, String) = (
-            datadir.map(Installation.absolute) ?? database, optionFile.map(Installation.absolute) ?? data + "/my.cnf"
-        )
+        let target: String = datadir.map(Installation.absolute) ?? database
+        let file: String = optionFile.map(Installation.absolute) ?? data + "/my.cnf"
         let lock: Int32 = try check(target: target, file: file)
         defer { close(lock) }
         if !isConfirmed {

@@ -133,7 +133,8 @@ package struct GatewayJoiner {
 
     /// Writes the configuration last, so that the command can be repeated after a failure.
     private func write(_ text: ConfigurationText, key: String) throws {
-        let (config, data): (String, String) = (installation.configPath, installation.dataPath)
+        let config: String = installation.configPath
+        let data: String = installation.dataPath
         try FileIO.createDirectories(TextFile.parentDirectory(of: config), mode: 0o755)
         try FileIO.createDirectories(data, mode: 0o700)
         try TextFile.replace(keyPath, with: key + "\n")

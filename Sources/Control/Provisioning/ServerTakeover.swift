@@ -36,7 +36,9 @@ package struct ServerTakeover {
 
     /// - Parameter socket: the path at which applications reach the server.
     package init(data: String, socket: String, _ terminal: Terminal) {
-        (self.data, self.socket, self.terminal) = (data, socket, terminal)
+        self.data = data
+        self.socket = socket
+        self.terminal = terminal
     }
 
     private func systemctl(_ words: String...) throws(CommandFailure) {

@@ -18,7 +18,9 @@ package struct VerifyReply: Hashable, Codable, Sendable {
     package init(rows: [[String?]]) { self.rows = rows }
 
     package init(_ schema: TableSchema?, sequence: UInt64) {
-        (rows, self.schema, appliedSequence) = ([], schema, sequence)
+        rows = []
+        self.schema = schema
+        appliedSequence = sequence
     }
 
     package static let empty = VerifyReply(rows: [])

@@ -65,9 +65,9 @@ package struct DigestTable: Sendable {
         indexByText.mapValues { index in
             let counters: StatementCounters = entries[index].counters
             var activity: DigestActivity = DigestActivity()
-            (activity.durations, activity.errorCount, activity.withoutIndexCount) = (
-                counters.durations, counters.errorCount, counters.withoutIndexCount
-            )
+            activity.durations = counters.durations
+            activity.errorCount = counters.errorCount
+            activity.withoutIndexCount = counters.withoutIndexCount
             activity.time.add(.running, microseconds: counters.durations.totalUs - counters.sampledUs)
             return activity
         }

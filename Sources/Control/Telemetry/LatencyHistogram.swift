@@ -63,7 +63,8 @@ extension LatencyHistogram: Codable {
         guard numbers.count >= 2, numbers.allSatisfy((0..<1 << 50).contains) else {
             throw DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: "no histogram"))
         }
-        (totalUs, longestUs) = (numbers[0], numbers[1])
+        totalUs = numbers[0]
+        longestUs = numbers[1]
         for place in stride(from: 2, to: numbers.count - 1, by: 2) where bucketCounts.indices.contains(numbers[place]) {
             bucketCounts[numbers[place]] = numbers[place + 1]
             count &+= numbers[place + 1]

@@ -199,7 +199,8 @@ import TLS
     private func startServer() {
         guard !isStopped, let startParameters else { return }
         startedAfterCrash = !hasStoppedCleanly
-        (hasResumed, replacesServerAtExit) = (false, false)
+        hasResumed = false
+        replacesServerAtExit = false
         server = serverFactory?(self, startParameters)
         server?.start()
     }
@@ -216,7 +217,8 @@ import TLS
     /// Like `halt`, but the server keeps running, and the next `start` reports it as up. It must have a slave's
     /// settings and no sessions.
     package func suspend() {
-        (startParameters, replacesServerAtExit) = (nil, true)
+        startParameters = nil
+        replacesServerAtExit = true
         server?.disableRestart()
         suspendedEndpoint = endpoint.take()
         onEvent(.halted)
@@ -224,7 +226,9 @@ import TLS
 
     private func resume(at suspended: DatabaseEndpoint, rollsBack: Bool) {
         guard !rollsBack else { return server?.stop(killing: true) ?? () }
-        (endpoint, hasResumed, startedAfterCrash) = (suspended, true, false)
+        endpoint = suspended
+        hasResumed = true
+        startedAfterCrash = false
         loop.after(milliseconds: 0) { [self] in
             if endpoint != nil, hasResumed, !isStopped { onEvent(.up(version: version)) }
         }
@@ -319,11 +323,14 @@ import TLS
         case .ready(let server):
             startingPID = nil
             endpoint = .socket(server.socket)
-            (version, hasResumed, files) = (server.version, false, server.files)
+            version = server.version
+            hasResumed = false
+            files = server.files
             log.info("database ready", ["pid": "\(server.pid)", "version": server.version])
             self.onEvent(.up(version: server.version))
         case .exited(let exit):
-            (endpoint, suspendedEndpoint) = (nil, nil)
+            endpoint = nil
+            suspendedEndpoint = nil
             startingPID = nil
             log.error(
                 "database died",
@@ -373,7 +380,8 @@ import TLS
         guard !isStopped, pendingReplacement == nil else { return }
         let new = FileReplacement(work: work, done: done)
         pendingReplacement = new
-        (endpoint, suspendedEndpoint) = (nil, nil)
+        endpoint = nil
+        suspendedEndpoint = nil
         onEvent(.down("its files are being replaced"))
         if let server { server.stop() } else { runReplacement(new) }
     }

@@ -32,7 +32,10 @@ struct RestoredObjects {
     init(_ original: QualifiedName, as copy: QualifiedName, scratch: BlockingConnection, live: BlockingConnection)
         throws(OperationFailure)
     {
-        (self.original, self.copy, self.scratch, self.live) = (original, copy, scratch, live)
+        self.original = original
+        self.copy = copy
+        self.scratch = scratch
+        self.live = live
         let leftovers: Set<String> = try StagingArea.leftovers(in: original.database, on: scratch)
         listed = try Definition.list(on: scratch, in: original.database).filter {
             !leftovers.contains($0.owner?.table ?? "")
@@ -246,10 +249,11 @@ struct RestoredObjects {
         var program: Definition = found
         // The server then prints a view without the name of its database, unless it reads another too.
         try scratch.run("USE \(Quoting.identifier(original.database))")
-        let (scratch, live, original, copy, isChecked):
-            (BlockingConnection, BlockingConnection, QualifiedName, QualifiedName, Bool) = (
-                scratch, live, original, copy, isMoved && isWholeDatabase
-            )
+        let scratch: BlockingConnection = scratch
+        let live: BlockingConnection = live
+        let original: QualifiedName = original
+        let copy: QualifiedName = copy
+        let isChecked: Bool = isMoved && isWholeDatabase
         let isCreated: Bool = try attempt(found.kind.rawValue.lowercased(), found.name) { () throws(OperationFailure) in
             try program.read(from: scratch)
             if let table { try Self.replaceHead(of: &program, name: name, table: table) }
@@ -257,7 +261,8 @@ struct RestoredObjects {
             guard !isChecked || !Self.mentions(program.sql.bytes, database: original.database) else {
                 throw OperationFailure("it names the database \(original.database), and so would use the live data")
             }
-            (program.database, program.name) = (copy.database, name)
+            program.database = copy.database
+            program.name = name
             try program.create(on: live)
         }
         if found.kind == .event {

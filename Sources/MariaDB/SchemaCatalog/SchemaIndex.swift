@@ -107,7 +107,9 @@ package struct SchemaIndex: Sendable {
     }
 
     private func walk(from start: Start) -> Reach {
-        var (reach, seen, pending): (Reach, Set<SchemaScope>, [SchemaScope]) = (Reach(), [start.object], [start.object])
+        var reach: Reach = Reach()
+        var seen: Set<SchemaScope> = [start.object]
+        var pending: [SchemaScope] = [start.object]
         while let object = pending.popLast().flatMap({ objects[$0] }) {
             reach.traits.formUnion(object.traits)
             if object.traits.contains(.sequence) { reach.sequences.insert(object.name) }

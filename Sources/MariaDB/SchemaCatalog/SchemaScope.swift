@@ -47,7 +47,8 @@ package struct SchemaScope: Hashable, Sendable {
         guard !objects.isEmpty else { return everything + sequence }
         let known: (String?) -> String? = { isUTF8 || $0?.utf8.allSatisfy { $0 < 0x80 } == true ? $0 : nil }
         return objects.flatMap { object -> [SchemaScope] in
-            let (database, name): (String?, String?) = (known(object.database), known(object.table))
+            let database: String? = known(object.database)
+            let name: String? = known(object.table)
             let kinds: [Kind] =
                 switch type {
                 case .database: [.tables, .routines]

@@ -6,7 +6,10 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
         package var epoch: Epoch
         package var version: Int
 
-        package init(epoch: Epoch, version: Int) { (self.epoch, self.version) = (epoch, version) }
+        package init(epoch: Epoch, version: Int) {
+            self.epoch = epoch
+            self.version = version
+        }
 
         package static func < (a: Stamp, b: Stamp) -> Bool { (a.epoch, a.version) < (b.epoch, b.version) }
     }
@@ -23,7 +26,9 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
         package let author: String
 
         package init(value: String?, revision: Int, author: String) {
-            (self.value, self.revision, self.author) = (value, revision, author)
+            self.value = value
+            self.revision = revision
+            self.author = author
         }
     }
 
@@ -34,8 +39,12 @@ package struct ClusterConfiguration: Equatable, Codable, Sendable {
         package let value: String?, formerValue: String?
 
         package init(time: Moment, author: String, command: String, key: String, value: String?, formerValue: String?) {
-            (self.time, self.author, self.command, self.key) = (time, String(author.prefix(200)), command, key)
-            (self.value, self.formerValue) = (value, formerValue)
+            self.time = time
+            self.author = String(author.prefix(200))
+            self.command = command
+            self.key = key
+            self.value = value
+            self.formerValue = formerValue
         }
 
         fileprivate var byteCount: Int {

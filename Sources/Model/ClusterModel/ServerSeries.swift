@@ -29,7 +29,10 @@ package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvert
 
     private let major: Int, minor: Int
 
-    package init(_ major: Int, _ minor: Int) { (self.major, self.minor) = (major, minor) }
+    package init(_ major: Int, _ minor: Int) {
+        self.major = major
+        self.minor = minor
+    }
 
     /// Reads the beginning of a version such as `10.11.19-MariaDB`.
     package init?(version: some StringProtocol) {

@@ -34,7 +34,8 @@ extension WriterID: TextCodable {
 extension Moment: TextCodable {
     /// Accepts only the form of `text`, in the years 1000 to 9999, whose texts sort as their moments do.
     package init?(wireText: String) {
-        var (low, high): (Int, Int) = (-30_610_224_000, 253_402_300_799)
+        var low: Int = -30_610_224_000
+        var high: Int = 253_402_300_799
         while low < high {
             let middle: Int = low + (high - low) / 2
             if Moment(seconds: middle).text < wireText { low = middle + 1 } else { high = middle }

@@ -104,7 +104,8 @@ import Telemetry
         // later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
         if roles.isMaster, let master = roles.current.master {
-            (facts.term, facts.termStart) = (master.term, master.termStart)
+            facts.term = master.term
+            facts.termStart = master.termStart
         }
         facts.masterPortAddress = masterPortAddress
         facts.masterMySQLAddress = masterMySQLAddress

@@ -27,7 +27,9 @@ package struct BackupSettings: Sendable, Equatable {
     /// Whether both settings reach the same repository in the same way.
     package func hasSameAccess(as other: BackupSettings) -> Bool {
         var aligned: BackupSettings = other
-        (aligned.schedule, aligned.keep, aligned.verifySchedule) = (schedule, keep, verifySchedule)
+        aligned.schedule = schedule
+        aligned.keep = keep
+        aligned.verifySchedule = verifySchedule
         return aligned == self
     }
 

@@ -4,7 +4,10 @@ package struct TextLocation: Hashable, Sendable {
     /// Counted in Unicode scalars, not bytes.
     package var column: Int
 
-    package init(line: Int, column: Int) { (self.line, self.column) = (line, column) }
+    package init(line: Int, column: Int) {
+        self.line = line
+        self.column = column
+    }
 }
 
 /// A JSON value and its source location.
@@ -22,7 +25,10 @@ package struct JSONValue: Sendable {
     package let content: Content
     package let location: TextLocation
 
-    package init(content: Content, location: TextLocation) { (self.content, self.location) = (content, location) }
+    package init(content: Content, location: TextLocation) {
+        self.content = content
+        self.location = location
+    }
 }
 
 /// A key of a JSON object and its value.

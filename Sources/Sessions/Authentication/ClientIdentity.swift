@@ -113,7 +113,9 @@ package final class ClientIdentity {
     }
 
     package func disconnected() {
-        (peer, boundConnection, countedAccount) = (nil, nil, nil)
+        peer = nil
+        boundConnection = nil
+        countedAccount = nil
         if isLoggingIn {
             LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) }
         }

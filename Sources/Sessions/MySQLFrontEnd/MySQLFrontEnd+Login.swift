@@ -166,9 +166,8 @@ extension MySQLFrontEnd {
             sendsFiles: capabilities.contains(.localFiles),
             collation: try service.environment.handshakeCollations.collation(forID: collationID)
         )
-        (options.ignoresSpace, options.isInteractive) = (
-            capabilities.contains(.ignoreSpace), capabilities.contains(.interactive)
-        )
+        options.ignoresSpace = capabilities.contains(.ignoreSpace)
+        options.isInteractive = capabilities.contains(.interactive)
         return options
     }
 

@@ -134,7 +134,10 @@ package struct SessionMachine {
         beginRequest(sql, form, number: number, options, receivedAtMs: context.nowMs, context.node)
         request.hasLocalCursor = hasLocalCursor
         if form.executesStatement { request.transactionID = state.transactionIDs.takeNextID() ?? options.outcomeID }
-        if !context.node.delaysNewWrites { (state.isHeldForSwitchover, state.isLockGraceOver) = (false, false) }
+        if !context.node.delaysNewWrites {
+            state.isHeldForSwitchover = false
+            state.isLockGraceOver = false
+        }
         return attemptStatement(context)
     }
 
@@ -486,7 +489,9 @@ package struct SessionMachine {
             return [.checkSyntax(request.sql)]
         }
         guard context.node.knowsMaster else { return replyWithError(error) }
-        (request.gateError, request.transactionID, request.options) = (error, nil, RunOptions())
+        request.gateError = error
+        request.transactionID = nil
+        request.options = RunOptions()
         var execution: Execution = makeForwardedExecution(
             Statement(request.sql, .withoutEffects, form: .preparation),
             context

@@ -600,12 +600,10 @@ package final class ClientSession: IterationEndWork {
         else { return nil }
         var row: SessionActivity = SessionActivity()
         let statement: MeasuredStatement? = cause == nil ? nil : scope.replies.currentStatement
-        (row.session, row.connection) = (
-            (scope.clientSessionID ?? scope.id).rawValue, statementDriver.databaseConnectionID
-        )
-        (row.user, row.client) = (
-            identity.account?.user ?? "", identity.account?.clientHost ?? identity.remoteAddress ?? "local"
-        )
+        row.session = (scope.clientSessionID ?? scope.id).rawValue
+        row.connection = statementDriver.databaseConnectionID
+        row.user = identity.account?.user ?? ""
+        row.client = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
         row.cause = cause == .running && client?.repliesUnreadSinceMs != nil && scope.replies.isFull ? .client : cause
         row.elapsedMs = statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs
         row.transactionMs =

@@ -37,7 +37,8 @@ struct ChurnCommand: ParsableCommand {
         EarlyEnd.watchSignals()
         let beganNs = monotonicNs()
         var schedule = OpenLoopSchedule(startNs: beganNs, perSecond: rate, seconds: seconds)
-        var (failed, firstFailure) = (UInt64(0), nil as String?)
+        var failed = UInt64(0)
+        var firstFailure = nil as String?
         var latency = Histogram()
         let greeting = hello ? try OpenSocket.clientHello() : nil
         var held: [OpenSocket] = []

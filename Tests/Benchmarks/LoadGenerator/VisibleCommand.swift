@@ -161,7 +161,8 @@ private final class VisibilityWatch {
     }
 
     private func report() -> Report {
-        var (fromAnswer, fromDue) = (Histogram(), Histogram())
+        var fromAnswer = Histogram()
+        var fromDue = Histogram()
         for write in writes {
             guard let seenNs = write.seenNs, let answeredNs = write.answeredNs else { continue }
             fromAnswer.record(seenNs > answeredNs ? seenNs - answeredNs : 0)

@@ -36,7 +36,8 @@ package struct Comparison: Sendable {
             let mine = measurements.values.filter { $0.name == row.name && $0.side == side }
             return Dictionary(mine.map { ($0.pair, $0.number) }, uniquingKeysWith: { $1 })
         }
-        let (ours, theirs) = (numbers(.ddbnode), numbers(.against))
+        let ours = numbers(.ddbnode)
+        let theirs = numbers(.against)
         guard let ddbnode = Spread(Array(ours.values)) else { return nil }
         self.row = row
         self.ddbnode = ddbnode

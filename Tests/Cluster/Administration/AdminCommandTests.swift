@@ -43,8 +43,10 @@ extension ClusterTier {
 
         @Test func `status follows a cluster through a pause, a rebuild, failures and a promotion`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY)"]) { cluster in
-                let (slave, node) = (cluster.slave(1), cluster.slave(1).data)
-                let (id, other) = (try slave.status("node"), try cluster.slave(2).status("node"))
+                let slave = cluster.slave(1)
+                let node = cluster.slave(1).data
+                let id = try slave.status("node")
+                let other = try cluster.slave(2).status("node")
                 func waitForStatus(_ code: Int32) throws {
                     try waitUntil("status exits with \(code)") { ddbnode("status \(node)").code == code }
                 }
@@ -88,7 +90,8 @@ extension ClusterTier {
                 "database": #"{"options": {"loose_s3_secret_key": "private-option"}}"#,
             ]
             try Cluster.runWithSchema(schema, settings) { cluster in
-                let (node, bundle) = (cluster.slave(1).data, cluster.root + "/bundle.json")
+                let node = cluster.slave(1).data
+                let bundle = cluster.root + "/bundle.json"
                 try cluster.master.connect().ok("SET GLOBAL max_connect_errors = 555")
                 #expect(try succeed("settings \(node) --json") == "{\"settings\":{\"max_connect_errors\":555}}\n")
                 let report = ddbnode("doctor \(node) --output \(bundle)")

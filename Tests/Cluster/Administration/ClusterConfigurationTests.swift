@@ -163,10 +163,8 @@ extension ClusterTier {
 
         private func rotate(_ setup: InitializedNodes) throws {
             let machines = setup.machines
-            let (address, certificate) = (
-                "127.0.0.2:\(setup.port)",
-                "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>/dev/null | openssl x509"
-            )
+            let address = "127.0.0.2:\(setup.port)"
+            let certificate = "openssl s_client -connect 127.0.0.3:\(setup.port) </dev/null 2>/dev/null | openssl x509"
             try machines.succeed(
                 """
                 cp -p n1.secret old.secret; cp g/gateway.key old.key; ddbnode status \(address) --secret-file \

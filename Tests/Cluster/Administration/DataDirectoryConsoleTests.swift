@@ -84,7 +84,8 @@ extension ClusterTier {
 
         @Test func `what somebody writes to a slave's database past its node is told, and replaced by a copy`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (a INT PRIMARY KEY)")
                 try cluster.waitForSlaves()

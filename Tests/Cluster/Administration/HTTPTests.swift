@@ -22,7 +22,9 @@ extension ClusterTier {
 
         @Test func `probes follow roles, lag and the loss of the quorum`() throws {
             try Cluster.run(NodeProcess.web) { cluster in
-                let (master, slave, client) = (cluster.master, cluster.slave(1), try cluster.master.connect())
+                let master = cluster.master
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v LONGTEXT)"] { try client.ok(sql) }
                 for method in ["", "-I", "-X OPTIONS"] {
                     #expect(passed(master, method) == "/ /primary /read-only /liveness /readiness /health")
@@ -77,7 +79,8 @@ extension ClusterTier {
                 #expect(cluster.slave(1).http("/switchover", "-X POST").status == 412)
                 #expect(cluster.master.http("/switchover", #"-d '{"scheduled_at": "later"}'"#).status == 400)
                 #expect(cluster.master.http("/switchover", #"-d '{"leader": "1", "candidate": "2"}'"#).status == 200)
-                let (master, others) = (cluster.slave(1), [cluster.master, cluster.slave(2)])
+                let master = cluster.slave(1)
+                let others = [cluster.master, cluster.slave(2)]
                 try waitUntil("the others follow") { others.allSatisfy { $0.http("/sync").status == 200 } }
                 #expect(
                     master.http("/history").body.contains(
@@ -139,7 +142,8 @@ extension ClusterTier {
             ]
             try Cluster.withAccounts(NodeProcess.web.merging(["log": #"{"slowMs": 100}"#]) { $1 }, making: made) {
                 cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 for (path, method) in [
                     ("/history", "GET"), ("/live", "GET"), ("/pause", "POST"), ("/restart", "POST"),
                     ("/reload", "POST"), ("/switchover", "POST"),
@@ -274,9 +278,11 @@ extension ClusterTier {
                 "pool": #"{"connectionsMax": 2}"#, "failover": #"{"clientWaitMs": 600000}"#, "log": #"{"slowMs": 1}"#,
             ]
             try Cluster.run(slaves: 1, settings) { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 func killed(_ sql: String, on node: NodeProcess, waitingFor what: String) throws -> String? {
-                    let (client, boss) = (try node.connect(), try node.connect())
+                    let client = try node.connect()
+                    let boss = try node.connect()
                     func waiter() throws -> String? {
                         try boss.ok(".sessions").rows.first { $0[8]?.contains(what) ?? false }?[1]
                     }
@@ -314,9 +320,9 @@ extension ClusterTier {
         @Test func `a statement that is killed before the master has begun it never runs`() throws {
             let made = ["CREATE DATABASE d", "CREATE TABLE d.t (who TEXT)"]
             try Cluster.withAccounts(["failover": #"{"mode": "manual"}"#], making: made) { cluster in
-                let (master, client, boss) = (
-                    cluster.master, try cluster.slave(1).login("boss"), try cluster.slave(1).login("boss")
-                )
+                let master = cluster.master
+                let client = try cluster.slave(1).login("boss")
+                let boss = try cluster.slave(1).login("boss")
                 try client.ok("USE d")
                 func killInsert() throws {
                     try master.hold()
@@ -363,7 +369,9 @@ extension ClusterTier {
         @Test func `a slave that comes back hears of the pause, and is behind since it left`() throws {
             try Cluster.run(Self.automatic.merging(["replication": #"{"peerTimeoutMs": 3000}"#]) { $1 }) { cluster in
                 try settle(cluster)
-                let (master, slave, client) = (cluster.master, cluster.slave(1), try cluster.master.connect())
+                let master = cluster.master
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT)"] { try client.ok(sql) }
                 try cluster.waitForSlaves()
                 let reader = try slave.connect()
@@ -391,7 +399,8 @@ extension ClusterTier {
         {
             try Cluster.run(Self.automatic) { cluster in
                 try settle(cluster)
-                let (old, others) = (cluster.master, cluster.slaves)
+                let old = cluster.master
+                let others = cluster.slaves
                 let before = try old.connect().rows(".events").count
                 try old.hold()
                 let next = try waitFor("another master") { others.first { $0.http("/primary").status == 200 } }

@@ -42,7 +42,8 @@ extension ClusterTier {
 
         @Test func `every node reports a low disk and a missing node, and probes honour tags and state`() throws {
             try Cluster.run(["http": #"{"listen": "127.0.0.1:0", "tags": {"dc": "east"}}"#]) { cluster in
-                let (first, second) = (cluster.slave(1), cluster.slave(2))
+                let first = cluster.slave(1)
+                let second = cluster.slave(2)
                 try waitUntilWell(cluster)
                 try waitUntil("the disk has been measured") {
                     first.metric("disk_low") == 0 && first.metric("disk_free_bytes") ?? 0 > 0
@@ -73,7 +74,8 @@ extension ClusterTier {
             throws
         {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t ENGINE=\(engine) SELECT seq FROM d.seq_1_to_100"] {
                     try client.ok(sql)
                 }

@@ -7,7 +7,9 @@ extension ClusterTier {
     @Suite struct InstalledClusterTests {
         @Test func `probes, defaults, host names, a move and a closed port`() throws {
             try Machines.run { machines in
-                let (port, sqlPort, httpPort) = (Ports.next(), Ports.next(), Ports.next())
+                let port = Ports.next()
+                let sqlPort = Ports.next()
+                let httpPort = Ports.next()
                 func options(_ id: Int) -> String {
                     "--listen 127.0.0.\(id):\(port) --mysql-master-listen 127.0.0.\(id):\(sqlPort) --mysql-listen off "
                         + """

@@ -55,7 +55,8 @@ extension ClusterTier {
         }
 
         private func checkGateway(of cluster: Cluster, _ machines: Machines) throws {
-            let (port, web) = (Ports.next(), Ports.next())
+            let port = Ports.next()
+            let web = Ports.next()
             let addresses = [
                 "--master", "127.0.0.1:\(cluster.master.port)", "--mysql-listen", "127.0.0.1:\(port)", "--http-listen",
                 "127.0.0.1:\(web)",

@@ -39,7 +39,8 @@ extension ClusterTier {
         @Test func `a gateway names a key file that lacks its key`() throws {
             try Cluster.withAccounts(slaves: 0, making: []) { cluster in
                 try Machines.run { machines in
-                    let (port, path) = (Ports.next(), cluster.root + "/key")
+                    let port = Ports.next()
+                    let path = cluster.root + "/key"
                     let fetch =
                         """
                         umask 077; ddbnode gateway key $(ddbnode token create \(cluster.master.data) --gateway | grep \

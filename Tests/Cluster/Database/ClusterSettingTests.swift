@@ -20,7 +20,8 @@ extension ClusterTier {
             ) { cluster in
                 let read =
                     "SELECT @@time_zone, @@group_concat_max_len, @@tx_isolation, @@long_query_time, @@lc_messages"
-                let (master, pinned) = (try Driver(cluster.master), try Driver(cluster.slave(1)))
+                let master = try Driver(cluster.master)
+                let pinned = try Driver(cluster.slave(1))
                 try pinned.run("SET lc_messages = 'de_DE'")
                 for sql in [
                     "SET GLOBAL time_zone = '+05:45', group_concat_max_len = 1000",
@@ -95,10 +96,8 @@ extension ClusterTier {
 
         @Test func `a statement that has not run changes no cluster setting`() throws {
             try Cluster.withAccounts(slaves: 0, making: ["CREATE USER app@localhost IDENTIFIED BY 'p'"]) { cluster in
-                let (boss, app) = (
-                    try cluster.master.login("boss"),
-                    try Driver(cluster.master, user: "app", password: "p", flags: 1 << 16)
-                )
+                let boss = try cluster.master.login("boss")
+                let app = try Driver(cluster.master, user: "app", password: "p", flags: 1 << 16)
                 try boss.ok("SET GLOBAL time_zone = '+02:00'")
                 let set = "SET GLOBAL time_zone = DEFAULT"
                 for sql in [set, "SELECT 1; \(set)", "IF 0 THEN \(set); END IF", "/*M!999999 \(set) */"] {

@@ -59,7 +59,8 @@ extension LongTier {
             let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=\(serverID)"])
             try server.root("SET sql_log_bin=0; \(shop)")
             let application = try Driver(socket: server.socket, user: "ddbnode_admin", password: #"secret "of\ it"#)
-            let (master, slave) = (try cluster.add("master", server.settings), try cluster.add("slave"))
+            let master = try cluster.add("master", server.settings)
+            let slave = try cluster.add("slave")
             for node in cluster.nodes {
                 try node.launch()
                 try node.waitUntilServing()
@@ -173,7 +174,8 @@ extension LongTier {
 
         @Test func `a slave that restarts gets the rows of 1,500 MEMORY tables again`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 for number in 1...1500 { try client.ok("CREATE TABLE d.m\(number) ENGINE=MEMORY SELECT 1 AS i") }
                 try cluster.waitForSlaves()

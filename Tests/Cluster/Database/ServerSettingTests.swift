@@ -76,7 +76,8 @@ extension LongTier {
         @Test func `the variables that name an endpoint name the node's`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 for node in cluster.nodes {
-                    let (driver, socket) = (try Driver(node), node.driverSocket)
+                    let driver = try Driver(node)
+                    let socket = node.driverSocket
                     #expect(
                         try driver.run("SELECT @@socket, CONCAT(@@GLOBAL.`socket`, '!'), @@port") == [
                             "\(socket)|\(socket)!|0"
@@ -132,9 +133,8 @@ extension LongTier {
 
         @Test func `a refused dump of the mysql database has changed no privilege`() throws {
             try Cluster.withAccounts(slaves: 0, making: []) { cluster in
-                let (node, login) = (
-                    cluster.master, "--no-defaults --skip-ssl -S \(cluster.master.driverSocket) -uboss -pp"
-                )
+                let node = cluster.master
+                let login = "--no-defaults --skip-ssl -S \(cluster.master.driverSocket) -uboss -pp"
                 #expect(
                     Processes.shell("mariadb-dump \(login) --single-transaction --databases mysql > \(node.home)/dump")
                         .code == 0

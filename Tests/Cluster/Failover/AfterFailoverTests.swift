@@ -54,7 +54,8 @@ extension LongTier {
         {
             try Cluster.run(Self.automatic(1000)) { cluster in
                 try fill(cluster)
-                let (variable, commit) = (try cluster.master.connect(), try cluster.master.connect())
+                let variable = try cluster.master.connect()
+                let commit = try cluster.master.connect()
                 try variable.ok("SET @x = 5")
                 try commit.ok("SET autocommit = 0")
                 let once = try cluster.master.connect()
@@ -80,7 +81,9 @@ extension LongTier {
         @Test func `a slave that has applied what the new master never had is built again`() throws {
             try Cluster.run(["replication": #"{"acks": 0}"#]) { cluster in
                 try fill(cluster)
-                let (old, ahead, new) = (cluster.master, cluster.slave(1), cluster.slave(2))
+                let old = cluster.master
+                let ahead = cluster.slave(1)
+                let new = cluster.slave(2)
                 new.kill()
                 try old.connect().ok("INSERT INTO d.t VALUES (1)")
                 try waitUntil("it has it") { try ahead.connect().value("SELECT COUNT(*) FROM d.t") == "1" }
@@ -102,7 +105,8 @@ extension LongTier {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#]) { cluster in
                 try fill(cluster)
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
-                let (forced, others) = (cluster.slave(2), [cluster.master, cluster.slave(1)])
+                let forced = cluster.slave(2)
+                let others = [cluster.master, cluster.slave(1)]
                 for node in cluster.nodes { node.kill() }
                 try forced.launch()
                 try waitUntil("it is made master") {
@@ -162,7 +166,8 @@ extension LongTier {
         @Test func `a new node gets all, though its master's binlog begins in the middle`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (old, new) = (cluster.master, cluster.slave(1))
+                let old = cluster.master
+                let new = cluster.slave(1)
                 try old.connect().ok("INSERT INTO d.t VALUES (1)")
                 try cluster.waitForSlaves()
                 // A write that bypasses the node just before a crash is noticed at the next start, and a snapshot

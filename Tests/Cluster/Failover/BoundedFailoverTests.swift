@@ -20,9 +20,8 @@ extension ClusterTier {
                 Self.report,
                 NodeProcess.web.merging(["replication": #"{"readerGraceMs": 500}"#]) { $1 }
             ) { cluster in
-                let (reader, bystander) = (
-                    try blockDDL(on: cluster.slave(1)), try Driver(cluster.slave(1), database: "d")
-                )
+                let reader = try blockDDL(on: cluster.slave(1))
+                let bystander = try Driver(cluster.slave(1), database: "d")
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM t"] { try bystander.run(sql) }
                 try cluster.master.connect().ok(ddl)
                 try cluster.waitForSlaves(within: 20)
@@ -46,7 +45,8 @@ extension ClusterTier {
         @Test func `the slave that has applied the log becomes master`() throws {
             try Cluster.runWithSchema(Self.report) { cluster in
                 // This slave has the longest log, so it wins the election.
-                let (stuck, able) = (cluster.slave(1), cluster.slave(2))
+                let stuck = cluster.slave(1)
+                let able = cluster.slave(2)
                 stuck.signalDatabase(SIGSTOP)
                 defer { stuck.signalDatabase(SIGCONT) }
                 try able.stop()
@@ -77,9 +77,8 @@ extension ClusterTier {
                 ]
             }
             try Cluster.runWithSchema(schema, NodeProcess.web) { cluster in
-                let (driver, watcher) = (
-                    try Driver(cluster.master, database: "d"), try Driver(cluster.slave(1), database: "d")
-                )
+                let driver = try Driver(cluster.master, database: "d")
+                let watcher = try Driver(cluster.slave(1), database: "d")
                 for name in tables.keys {
                     let definition = try watcher.run("SHOW CREATE TABLE `\(name)`")
                     try driver.run("UPDATE `\(name)` SET body = note WHERE at > 5000")

@@ -57,7 +57,8 @@ extension ClusterTier {
 
         @Test func `what a master alone may do waits while there is none`() throws {
             try run { cluster in
-                let (alone, client) = (cluster.slave(1), try cluster.slave(1).connect())
+                let alone = cluster.slave(1)
+                let client = try cluster.slave(1).connect()
                 try cluster.slave(2).hold()
                 cluster.master.kill()
                 try waitUntil("nobody is master") { try client.ok(".role").word("master") == "-" }
@@ -257,9 +258,8 @@ extension ClusterTier {
             throws
         {
             try run { cluster in
-                let (setters, beginners) = (
-                    try cluster.nodes.map { try $0.connect() }, try cluster.nodes.map { try $0.connect() }
-                )
+                let setters = try cluster.nodes.map { try $0.connect() }
+                let beginners = try cluster.nodes.map { try $0.connect() }
                 for setter in setters {
                     try setter.ok("SET SESSION group_concat_max_len = 5555, sql_mode = 'ANSI_QUOTES'")
                     try setter.ok("SET NAMES latin1")

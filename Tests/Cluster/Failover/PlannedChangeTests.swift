@@ -16,9 +16,8 @@ extension ClusterTier {
 
         @Test func `the former master's database keeps running, as a slave's`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                let (servers, slaveSettings) = (
-                    cluster.nodes.map(\.databasePID), try cluster.slave(1).root(Self.settings)
-                )
+                let servers = cluster.nodes.map(\.databasePID)
+                let slaveSettings = try cluster.slave(1).root(Self.settings)
                 for target in [cluster.slave(1), cluster.master, cluster.slave(2), cluster.master, cluster.slave(1)] {
                     let old = try cluster.waitForLeader()
                     try cluster.switchOver(to: target)
@@ -88,9 +87,8 @@ extension ClusterTier {
 
         @Test func `a database that cannot block its commits is killed instead`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                let (server, root) = (
-                    cluster.master.databasePID, try Driver(socket: cluster.master.socket, user: "root")
-                )
+                let server = cluster.master.databasePID
+                let root = try Driver(socket: cluster.master.socket, user: "root")
                 try root.run("BACKUP STAGE START")
                 try cluster.switchOver(to: cluster.slave(1))
                 try Driver(cluster.master, database: "d").run("INSERT INTO t (v) VALUES (1)")
@@ -131,7 +129,8 @@ extension ClusterTier {
                     try cluster.add("slave\(number + 1)", settings, through: proxy.port).launch()
                 }
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
-                let (large, small) = (try cluster.master.connect(), try Driver(cluster.master))
+                let large = try cluster.master.connect()
+                let small = try Driver(cluster.master)
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, v BLOB)"] { try large.ok(sql) }
                 let position = try cluster.master.root("SELECT @@gtid_binlog_pos")
                 try large.ask("INSERT INTO d.t SELECT seq, RANDOM_BYTES(1000) FROM d.seq_1_to_4000")

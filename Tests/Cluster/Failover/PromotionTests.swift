@@ -49,7 +49,8 @@ extension ClusterTier {
         @Test func `a switchover whose request for a vote gets no answer still ends in its first round`() throws {
             try Cluster.run(slaves: 0, ["failover": #"{"electionTimeoutMs": 5000, "clientWaitMs": 20000}"#]) {
                 cluster in
-                let (master, proxy) = (cluster.master, try LinkProxy(to: cluster.master.port))
+                let master = cluster.master
+                let proxy = try LinkProxy(to: cluster.master.port)
                 defer { proxy.stop() }
                 try master.stop()
                 master.settings["advertise"] = "\"127.0.0.1:\(proxy.port)\""
@@ -100,7 +101,8 @@ extension ClusterTier {
 
         @Test func `of two nodes one is made master by force, and the other comes back to it`() throws {
             try Cluster.run(slaves: 1, ["failover": #"{"mode": "automatic", "clientWaitMs": 1000}"#]) { cluster in
-                let (old, new) = (cluster.master, cluster.slave(1))
+                let old = cluster.master
+                let new = cluster.slave(1)
                 try waitUntil("both vote") { try old.status("members") == "1=voter 2=voter" }
                 #expect(try old.status("failover").hasPrefix("manual: of two voting nodes"))
                 let client = try old.connect()

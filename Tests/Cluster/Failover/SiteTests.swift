@@ -65,7 +65,8 @@ extension ClusterTier {
 
         @Test func `the master returns to its site, and a slave without a vote takes over only by force`() throws {
             try Cluster.run(slaves: 1, settings("a")) { cluster in
-                let (first, second) = (cluster.master, cluster.slave(1))
+                let first = cluster.master
+                let second = cluster.slave(1)
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)"] {
                     #expect(try first.connect().run(sql).error == nil)
                 }

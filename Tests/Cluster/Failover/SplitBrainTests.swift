@@ -170,7 +170,8 @@ extension LongTier {
             try runSplit { cluster, forced, others in
                 // The node loses the others by looking for them at addresses where no node listens.
                 try forced.stop()
-                let (list, port): (String, UInt16) = (forced.data + "/members", forced.port)
+                let list: String = forced.data + "/members"
+                let port: UInt16 = forced.port
                 let wrong: String = others.map { "-e s/:\($0.port)\\ /:\(Ports.next())\\ /" }.joined(separator: " ")
                 try #require(Processes.shell("sed -i -e 1d \(wrong) \(list)").code == 0)
                 forced.master = nil

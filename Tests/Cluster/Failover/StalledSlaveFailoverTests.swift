@@ -27,7 +27,8 @@ extension LongTier {
 
         @Test func `a slave that can't apply and alone has the last write passes it on to one that can`() throws {
             try run { cluster in
-                let (stuck, well) = (cluster.slave(1), cluster.slave(2))
+                let stuck = cluster.slave(1)
+                let well = cluster.slave(2)
                 try spoil([stuck], row: 5)
                 well.kill()
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (5)")
@@ -46,7 +47,8 @@ extension LongTier {
 
         @Test func `a slave with manual failover is not given the role back by a winner with a backlog`() throws {
             try run { cluster in
-                let (manual, other) = (cluster.slave(1), cluster.slave(2))
+                let manual = cluster.slave(1)
+                let other = cluster.slave(2)
                 try manual.reload(["failover": #"{"mode": "manual", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#]
                 )
                 try waitUntil("it has reloaded") { try manual.status("failover").hasPrefix("manual") }
@@ -68,7 +70,8 @@ extension LongTier {
             throws
         {
             try run { cluster in
-                let (manual, other) = (cluster.slave(1), cluster.slave(2))
+                let manual = cluster.slave(1)
+                let other = cluster.slave(2)
                 try manual.reload(["failover": #"{"mode": "manual", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#]
                 )
                 try waitUntil("it has reloaded") { try manual.status("failover").hasPrefix("manual") }
@@ -116,7 +119,8 @@ extension LongTier {
 
         @Test func `a slave whose database does not start and alone has the last write passes it on`() throws {
             try run { cluster in
-                let (broken, well) = (cluster.slave(1), cluster.slave(2))
+                let broken = cluster.slave(1)
+                let well = cluster.slave(2)
                 try broken.stop()
                 try #require(Processes.shell("echo no > \(broken.data)/mariadb/ibdata1").code == 0)
                 try broken.launch()

@@ -115,7 +115,8 @@ extension ClusterTier {
 
         @Test func `a slave that missed something does not become master, though the witness is there`() throws {
             try run { cluster, witness in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 let client = try master.connect()
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 slave.kill()
@@ -174,7 +175,8 @@ extension ClusterTier {
 
         @Test func `a witness that returns after a forced promotion says how to replace it`() throws {
             try run { cluster, witness in
-                let (old, new) = (cluster.master, cluster.slave(1))
+                let old = cluster.master
+                let new = cluster.slave(1)
                 witness.kill()
                 old.kill()
                 try waitUntil("the slave misses its master") { try new.status("health").contains("finds no master") }
@@ -201,7 +203,8 @@ extension ClusterTier {
 
         @Test func `without its witness both go on, and it keeps what it recorded`() throws {
             try run { cluster, witness in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 let client = try master.connect()
                 witness.kill()
                 for value in 1...20 { try client.ok("INSERT INTO d.t VALUES (\(value))") }
@@ -313,7 +316,8 @@ extension ClusterTier {
 
         @Test func `a lost data node is replaced once the witness is removed, as health says`() throws {
             try run { cluster, _ in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 slave.kill()
                 Processes.shell("rm -rf \(slave.data)")
                 try DatabaseTemplate.copy(into: slave.data)

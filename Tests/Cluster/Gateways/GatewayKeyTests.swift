@@ -168,7 +168,8 @@ extension ClusterTier {
 
         @Test func `it serves TLS clients, ed25519 accounts, probes and metrics`() throws {
             try run { setup in
-                let (machines, http) = (setup.machines, Ports.next())
+                let machines = setup.machines
+                let http = Ports.next()
                 machines.kill("gateway")
                 try setup.startGateway(["DDBNODE_HTTP_LISTEN=127.0.0.1:\(http)", "DDBNODE_TLS_CLIENTS=require"])
                 let curl = "curl -sk --noproxy '*' -w '%{http_code}'"

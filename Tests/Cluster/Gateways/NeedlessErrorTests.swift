@@ -187,7 +187,8 @@ extension ClusterTier {
         {
             try Cluster.run(slaves: 0) { cluster in
                 try Machines.run { machines in
-                    let (port, errorPort) = (Ports.next(), Ports.next())
+                    let port = Ports.next()
+                    let errorPort = Ports.next()
                     try machines.startGateway(
                         port: port,
                         through: cluster.master,

@@ -60,9 +60,8 @@ extension ClusterTier {
             for _ in 0..<120 {
                 let user = Bool.random(using: &random) ? "alice" : "bob"
                 let database = [nil, "d", "d", "d", "e"].randomElement(using: &random) ?? nil
-                let (way, isWrong) = (
-                    Int.random(in: 0..<4, using: &random), Int.random(in: 0..<30, using: &random) == 0
-                )
+                let way = Int.random(in: 0..<4, using: &random)
+                let isWrong = Int.random(in: 0..<30, using: &random) == 0
                 record("way \(way) as \(user) in \(database ?? "-")") {
                     switch (way, driver) {
                     case (0, let driver?) where try driver.run("SELECT DATABASE()") != ["e"]:
@@ -117,7 +116,9 @@ extension ClusterTier {
                     )
                     _ = try Driver(socket: nil, port: port, user: "bob", password: "p")
                     let pid = try #require(machines.pids["gateway"])
-                    var (seen, loginCount, refusalCount) = (sockets(of: pid), 0, 0)
+                    var seen = sockets(of: pid)
+                    var loginCount = 0
+                    var refusalCount = 0
                     let before = seen.count
                     let found = transcript {
                         do {

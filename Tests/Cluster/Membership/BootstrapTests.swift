@@ -29,7 +29,8 @@ extension LongTier {
         @Test func `a slave that found no master becomes the first one by its configuration, as node 1`() throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            let (port, name) = (Ports.next(), "first")
+            let port = Ports.next()
+            let name = "first"
             let slave = try NodeProcess(
                 name: name,
                 port: port,
@@ -108,7 +109,8 @@ extension LongTier {
             throws
         {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 try master.connect().ok("CREATE DATABASE d")
                 try master.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()

@@ -7,7 +7,8 @@ extension ClusterTier {
     @Suite struct ContainerBootstrapTests {
         @Test func `peers form one cluster in any order, also after the founder has lost its data`() throws {
             try Machines.run { machines in
-                let (ports, sqlPorts) = ((0..<3).map { _ in Ports.next() }.sorted(), (0..<3).map { _ in Ports.next() })
+                let ports = (0..<3).map { _ in Ports.next() }.sorted()
+                let sqlPorts = (0..<3).map { _ in Ports.next() }
                 func start(_ index: Int) throws {
                     let variables = [
                         "DDBNODE_PEERS=" + ports.map { "127.0.0.1:\($0)" }.joined(separator: ","),
@@ -62,7 +63,8 @@ extension ClusterTier {
 
         @Test func `first-start scripts run once and in order, and resume after a failure`() throws {
             try Machines.run { machines in
-                let (port, sqlPort) = (Ports.next(), Ports.next())
+                let port = Ports.next()
+                let sqlPort = Ports.next()
                 try machines.succeed(
                     """
                     echo p > password; mkdir init; cd init; echo 'CREATE TABLE t (id SERIAL, step TEXT);' > 1.sql; \

@@ -45,7 +45,8 @@ extension ClusterTier {
 
         @Test func `a reverted master takes no write until its slave's rows are given up`() throws {
             try runWithSnapshot { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 try restart(master, after: Self.revert)
                 #expect(
                     try master.connect().run("INSERT INTO d.t VALUES (100)").error?.message.contains(
@@ -64,7 +65,8 @@ extension ClusterTier {
 
         @Test func `a slave that was down does not follow the reissued positions, even after restarts`() throws {
             try runWithSnapshot { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 try slave.stop()
                 try restart(master, after: Self.revert)
                 try insert(100...120, on: master)
@@ -87,7 +89,8 @@ extension ClusterTier {
             throws
         {
             try runWithSnapshot { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 try slave.stop()
                 try restart(master, after: Self.revert)
                 try insert(100...lastRow, on: master)
@@ -105,7 +108,8 @@ extension ClusterTier {
         @Test(arguments: [false, true])
         func `a slave that has joined after the snapshot is not mixed with the reverted master`(meets: Bool) throws {
             try runWithSnapshot(slaves: 0) { cluster in
-                let (master, slave) = (cluster.master, try cluster.add("late"))
+                let master = cluster.master
+                let slave = try cluster.add("late")
                 try slave.launch()
                 try waitUntil("the slave has joined") { rows(slave)?.count == 5 }
                 try insert(6...6, on: master)
@@ -132,7 +136,8 @@ extension ClusterTier {
 
         @Test func `a reverted master that has given its slave's ID to another node follows that slave`() throws {
             try runWithSnapshot(slaves: 0) { cluster in
-                let (master, slave) = (cluster.master, try cluster.add("late"))
+                let master = cluster.master
+                let slave = try cluster.add("late")
                 try slave.launch()
                 try waitUntil("the slave has joined") { rows(slave)?.count == 5 }
                 try slave.stop()
@@ -156,7 +161,8 @@ extension ClusterTier {
 
         @Test func `a slave that is loaded by hand is no sign of a revert`() throws {
             try runWithSnapshot(slaves: 2) { cluster in
-                let (broken, healthy) = (cluster.slave(1), cluster.slave(2))
+                let broken = cluster.slave(1)
+                let healthy = cluster.slave(2)
                 try broken.stop()
                 try insert(6...9, on: cluster.master)
                 try waitUntil("the other slave has the rows") { rows(healthy)?.count == 9 }

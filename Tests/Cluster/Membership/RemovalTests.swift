@@ -15,7 +15,8 @@ extension ClusterTier {
                 try master.ok("CREATE DATABASE d")
                 try master.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()
-                let (gone, away) = (cluster.slave(1), cluster.slave(2))
+                let gone = cluster.slave(1)
+                let away = cluster.slave(2)
                 let writer = try gone.connect()
                 try writer.ok("BEGIN")
                 try writer.ok("INSERT INTO d.t VALUES (1)")
@@ -50,7 +51,8 @@ extension ClusterTier {
         @Test func `a node whose removal no other node stored serves as the next master`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY)"]) { cluster in
                 // Only this slave has the whole log, so it wins the election.
-                let (removed, other) = (cluster.slave(1), cluster.slave(2))
+                let removed = cluster.slave(1)
+                let other = cluster.slave(2)
                 try other.stop()
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")
                 for node in [cluster.master, removed] { node.kill() }

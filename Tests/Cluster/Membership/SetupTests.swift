@@ -6,7 +6,8 @@ extension ClusterTier {
     @Suite struct SetupTests {
         @Test func `init and join make a cluster with accounts and TLS, and every refusal names its cause`() throws {
             try Machines.run { machines in
-                let (ports, sqlPorts) = ((0..<4).map { _ in Ports.next() }, (0..<4).map { _ in Ports.next() })
+                let ports = (0..<4).map { _ in Ports.next() }
+                let sqlPorts = (0..<4).map { _ in Ports.next() }
                 func options(_ index: Int) -> String {
                     """
                     --listen 127.0.0.1:\(ports[index]) --mysql-master-listen 127.0.0.1:\(sqlPorts[index]) \

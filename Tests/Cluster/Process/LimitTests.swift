@@ -34,7 +34,8 @@ extension LongTier {
                 #expect(try first.value("SELECT 1") == "1")
                 let limit = "$(($(ls /proc/\(cluster.master.pid)/fd | wc -l) + 30))"
                 #expect(Processes.shell("prlimit --pid \(cluster.master.pid) --nofile=\(limit)").code == 0)
-                var (taken, refusals): ([Client], [String]) = ([], [])
+                var taken: [Client] = []
+                var refusals: [String] = []
                 for _ in 0..<80 {
                     let client = try cluster.master.connect()
                     // Whoever is turned away may find the connection closed before its request is read.
@@ -52,7 +53,8 @@ extension LongTier {
 
         @Test func `a slave joins a master that has no descriptor left for clients, which says so`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 let asked = try master.connect()
                 try slave.stop()
                 #expect(Processes.shell("prlimit --pid \(master.pid) --nofile=128:128").code == 0)
@@ -130,7 +132,8 @@ extension LongTier {
 
         @Test func `a large row holds up nobody`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                let (reader, other) = (try cluster.master.connect(), try cluster.master.connect())
+                let reader = try cluster.master.connect()
+                let other = try cluster.master.connect()
                 let columns = 3
                 let values = (0..<columns).map { "REPEAT('\($0)2345\\n', 2500000)" }
                 for format in ["tsv", "json"] {

@@ -33,7 +33,8 @@ extension ClusterTier {
             try Cluster.run(slaves: 1) { cluster in
                 let master = cluster.master
                 let database = try #require(master.databasePID)
-                let (busy, idle) = (try master.connect(), try master.connect())
+                let busy = try master.connect()
+                let idle = try master.connect()
                 try idle.ok(".ping")
                 try busy.ask("SELECT SLEEP(2), 'done'")
                 try waitUntil("it runs") { try master.root("SHOW PROCESSLIST").contains("SLEEP(2)") }

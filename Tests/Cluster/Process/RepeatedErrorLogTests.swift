@@ -106,7 +106,8 @@ extension LongTier {
                 "failover": #"{"mode": "automatic"}"#, "replication": #"{"heartbeatMs": 200, "peerTimeoutMs": 2000}"#,
             ]
             try Cluster.run(settings) { cluster in
-                let (master, lost) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let lost = cluster.slave(1)
                 try waitUntil("all vote") { try master.status("members") == "1=voter 2=voter 3=voter" }
                 let client = try master.connect()
                 try client.ok("CREATE DATABASE d")

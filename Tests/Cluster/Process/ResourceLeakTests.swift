@@ -68,7 +68,8 @@ extension LongTier {
 
         @Test func `snapshots and verifications that are broken off leave nothing open`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 let client = try master.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("USE d")

@@ -24,7 +24,9 @@ extension LongTier {
 
         @Test func `.nodes tells how long ago each node was heard, and who is away`() throws {
             try Cluster.run { cluster in
-                let (master, here, away) = (cluster.master, cluster.slave(1), cluster.slave(2))
+                let master = cluster.master
+                let here = cluster.slave(1)
+                let away = cluster.slave(2)
                 func row(_ node: NodeProcess, on teller: NodeProcess) throws -> [String?]? {
                     try teller.connect().ok(".nodes").rows.first { $0[2] == "127.0.0.1:\(node.port)" }
                 }
@@ -52,7 +54,8 @@ extension LongTier {
                 )
                 for teller in [master, here] {
                     try waitUntil("\(teller.name) tells its age") { try Int(seen(away, on: teller) ?? "") ?? 0 > 2000 }
-                    let (age, elapsed) = (try Int(seen(away, on: teller) ?? "") ?? 0, ContinuousClock.now - left)
+                    let age = try Int(seen(away, on: teller) ?? "") ?? 0
+                    let elapsed = ContinuousClock.now - left
                     // It was heard a heartbeat before it was stopped at most.
                     #expect(
                         elapsed > .milliseconds(age - 2000) && elapsed < .milliseconds(age + 30000),
@@ -76,7 +79,8 @@ extension LongTier {
 
         @Test func `a slave's database that stood still is given all it missed`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT)")
                 try cluster.waitForSlaves()

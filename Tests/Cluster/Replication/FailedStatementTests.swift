@@ -78,9 +78,8 @@ extension ClusterTier {
         @Test func `DDL whose time the node keeps ends at its limit, and leaves the session's limit as it was`() throws
         {
             try Cluster.runWithSchema(Self.related) { cluster in
-                let (client, holder) = (
-                    try Driver(cluster.master, database: "d"), try Driver(cluster.master, database: "d")
-                )
+                let client = try Driver(cluster.master, database: "d")
+                let holder = try Driver(cluster.master, database: "d")
                 for sql in ["BEGIN", "SELECT * FROM parent"] { try holder.run(sql) }
                 for sql in ["SET max_statement_time = 0.3", "PREPARE s FROM 'ALTER TABLE parent DROP a'"] {
                     try client.run(sql)

@@ -40,7 +40,8 @@ extension LongTier {
         @Test func `a commit that waits for good behind a gap is named, and gone after the documented way out`() throws
         {
             try Cluster.run(slaves: 2) { cluster in
-                let (old, new) = (cluster.master, cluster.slave(1))
+                let old = cluster.master
+                let new = cluster.slave(1)
                 let client = try old.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")

@@ -66,7 +66,8 @@ extension ClusterTier {
 
         @Test func `repairing a slave keeps a large table and its counter on every node, under writes`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 try client.ok("SET max_heap_table_size = 64 << 20")
                 try client.ok(
@@ -114,7 +115,8 @@ extension ClusterTier {
             throws
         {
             try run { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE TABLE d.dated (id INT PRIMARY KEY) ENGINE=MEMORY WITH SYSTEM VERSIONING")
                 for sql in ["DROP TRIGGER d.seen", "INSERT INTO d.dated VALUES (1)", "DELETE FROM d.dated"] {
                     try client.ok(sql)
@@ -155,7 +157,8 @@ extension ClusterTier {
             throws
         {
             try run { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 // A new master sends the other MEMORY table's rows again, at any moment.
                 try slave.root("SET sql_log_bin=0; DELETE FROM d.watched; DELETE FROM d.kept")
                 for sql in ["BEGIN", "UPDATE d.watched SET id = 8", "UPDATE d.kept SET id = 8", "COMMIT"] {
@@ -175,7 +178,8 @@ extension ClusterTier {
 
         @Test func `a switchover to a slave that has just restarted keeps the rows`() throws {
             try run { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try slave.stop()
                 try slave.launch()
                 let deadline = ContinuousClock.now + .seconds(60)
@@ -194,7 +198,8 @@ extension ClusterTier {
                 try cluster.slave(2).launch()
                 try cluster.slave(2).waitUntilServing()
                 try requireEverywhere(["1|1", "2|2"], cluster)
-                let (old, client) = (cluster.master, try cluster.slave(1).connect())
+                let old = cluster.master
+                let client = try cluster.slave(1).connect()
                 old.kill()
                 try client.ok("UPDATE d.`my rows` SET v = 5 WHERE id = 2")
                 try old.launch()

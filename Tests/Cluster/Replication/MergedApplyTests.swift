@@ -39,8 +39,10 @@ extension ClusterTier {
         @Test func `a backlog is applied in few commits, with the same result`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntilPartial(cluster)
-                let (slave, driver) = (cluster.slave(1), try Driver(cluster.master, database: "d"))
-                let (before, logged) = (try commitCount(slave), try slave.root("SELECT @@gtid_binlog_pos"))
+                let slave = cluster.slave(1)
+                let driver = try Driver(cluster.master, database: "d")
+                let before = try commitCount(slave)
+                let logged = try slave.root("SELECT @@gtid_binlog_pos")
                 slave.signalDatabase(SIGSTOP)
                 try driver.run(loop(1...500, "UPDATE counter SET n = n + 1; INSERT INTO entries VALUES (i)"))
                 slave.signalDatabase(SIGCONT)
@@ -65,7 +67,8 @@ extension ClusterTier {
         @Test func `a database that is killed during merges applies each transaction once`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntilPartial(cluster)
-                let (slave, port) = (cluster.slave(1), cluster.master.port)
+                let slave = cluster.slave(1)
+                let port = cluster.master.port
                 for round in 1...3 {
                     let sql = loop(1...700, "UPDATE d.counter SET n = n + 1; INSERT INTO d.entries VALUES (i)")
                     let load = Background { try Client(port: port).run(sql).error == nil }
@@ -85,7 +88,8 @@ extension ClusterTier {
         @Test func `a failure inside a merge names the transaction that fails`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntilPartial(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try slave.root("SET sql_log_bin = 0; INSERT INTO d.parent VALUES (21)")
                 slave.signalDatabase(SIGSTOP)
                 let gtids = try (1...30).map { try client.ok("INSERT INTO d.parent VALUES (\($0))").gtid }
@@ -128,7 +132,8 @@ extension ClusterTier {
                 }
                 try cluster.waitForSlaves()
                 try waitUntilPartial(cluster)
-                let (successor, absent) = (cluster.slave(1), cluster.slave(2))
+                let successor = cluster.slave(1)
+                let absent = cluster.slave(2)
                 try absent.stop()
                 try client.ok(loop(1...200, "INSERT INTO wide VALUES (i, REPEAT('x', 20000))"))
                 try waitUntil("the successor has all") {

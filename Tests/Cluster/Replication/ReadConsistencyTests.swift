@@ -39,10 +39,12 @@ extension ClusterTier {
         @Test func `the master answers a linearizable read if the slave does not apply`() throws {
             try run { cluster, client in
                 let slave = cluster.slave(1)
-                let (sure, local) = (try linearizable(slave), try slave.connect())
+                let sure = try linearizable(slave)
+                let local = try slave.connect()
                 try local.ok(".consistency local")
                 // A lock that the database's replica waits for, past the node.
-                let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(60)")
+                let socket = Processes.quoted(slave.socket)
+                let lock = "LOCK TABLES d.t READ; SELECT SLEEP(60)"
                 let locked = Background {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
                 }
@@ -64,7 +66,8 @@ extension ClusterTier {
                 let slave = cluster.slave(1)
                 let reader = try slave.connect()
                 // The lock keeps the slave from applying the inserts.
-                let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(60)")
+                let socket = Processes.quoted(slave.socket)
+                let lock = "LOCK TABLES d.t READ; SELECT SLEEP(60)"
                 let locked = Background {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
                 }
@@ -84,7 +87,8 @@ extension ClusterTier {
 
         @Test func `without the others' answer nothing is confirmed`() throws {
             try run { cluster, client in
-                let (onMaster, onSlave) = (try linearizable(cluster.master), try linearizable(cluster.slave(1)))
+                let onMaster = try linearizable(cluster.master)
+                let onSlave = try linearizable(cluster.slave(1))
                 #expect(try onMaster.value("SELECT 1") == "1")
                 cluster.slave(2).kill()
                 #expect(try onMaster.value("SELECT 1") == "1", "two of three are enough")
@@ -144,7 +148,8 @@ extension ClusterTier {
 
         @Test func `reads in a transaction, locking reads and what a slave forwards are confirmed, too`() throws {
             try run { cluster, client in
-                let (onMaster, passedOn) = (try linearizable(cluster.master), try linearizable(cluster.slave(1)))
+                let onMaster = try linearizable(cluster.master)
+                let passedOn = try linearizable(cluster.slave(1))
                 try onMaster.ok("BEGIN")
                 try passedOn.ok("SET @x = 1")
                 cluster.slave(2).kill()
@@ -190,10 +195,11 @@ extension ClusterTier {
         @Test func `what clients wait for does not wait for the node's other work on its database`() throws {
             try run { cluster, client in
                 let slave = cluster.slave(1)
-                let (asking, reading, sure) = (try slave.connect(), try slave.connect(), try linearizable(slave))
-                let (socket, lock) = (
-                    Processes.quoted(slave.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
-                )
+                let asking = try slave.connect()
+                let reading = try slave.connect()
+                let sure = try linearizable(slave)
+                let socket = Processes.quoted(slave.socket)
+                let lock = "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
                 let locked = Background {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
                 }

@@ -25,7 +25,8 @@ extension ClusterTier {
                 END FOR; END
                 """
             try Cluster.runWithSchema(schema) { cluster in
-                let (merging, logging) = (cluster.slave(1), cluster.slave(2))
+                let merging = cluster.slave(1)
+                let logging = cluster.slave(2)
                 try waitUntil("a slave omits its binlog") { try merging.status("binlog.complete") == "no" }
                 try Driver(logging).run("SELECT @@gtid_binlog_pos")
                 let servers = cluster.slaves.map(\.databasePID)
@@ -137,7 +138,8 @@ extension ClusterTier {
                 "CREATE TRIGGER noted AFTER INSERT ON parent FOR EACH ROW REPLACE INTO journal VALUES (NEW.id)",
             ]
             try Cluster.runWithSchema(schema) { cluster in
-                let (driver, servers) = (try Driver(cluster.master, database: "d"), cluster.slaves.map(\.databasePID))
+                let driver = try Driver(cluster.master, database: "d")
+                let servers = cluster.slaves.map(\.databasePID)
                 for sql in [
                     "BEGIN", "REPLACE INTO parent VALUES (11, 11), (12, 1)", "COMMIT",
                     "REPLACE INTO parent VALUES (13, 13), (14, 2)",
@@ -284,7 +286,8 @@ extension ClusterTier {
 
         @Test func `a slave adds the index once a reader has left`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t SELECT seq AS id, 0 AS v FROM seq_1_to_60000"]) { cluster in
-                let (slave, reader) = (cluster.slave(1), try Driver(cluster.slave(1), database: "d"))
+                let slave = cluster.slave(1)
+                let reader = try Driver(cluster.slave(1), database: "d")
                 for sql in ["START TRANSACTION READ ONLY", "SELECT v FROM t LIMIT 1"] { try reader.run(sql) }
                 try Driver(cluster.master, database: "d").run("UPDATE t SET v = 1")
                 try waitUntil("the slave has failed to add the index") {
@@ -300,9 +303,8 @@ extension ClusterTier {
 
         @Test func `XA and readers get no temporary index in their way`() throws {
             try Cluster.runWithSchema(Self.keyless, ["replication": #"{"readerGraceMs": 300}"#]) { cluster in
-                let (driver, reader) = (
-                    try Driver(cluster.master, database: "d"), try Driver(cluster.slave(1), database: "d")
-                )
+                let driver = try Driver(cluster.master, database: "d")
+                let reader = try Driver(cluster.slave(1), database: "d")
                 for sql in ["XA START 'x'", "UPDATE t SET v = 1", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"] {
                     try driver.run(sql)
                 }
@@ -322,8 +324,10 @@ extension ClusterTier {
                 Self.keyless + ["INSERT INTO other VALUES (1)"],
                 ["replication": #"{"readerGraceMs": 0}"#]
             ) { cluster in
-                let (slave, driver) = (cluster.slave(1), try Driver(cluster.master, database: "d"))
-                let (blocker, reader) = (try Driver(slave, database: "d"), try Driver(slave, database: "d"))
+                let slave = cluster.slave(1)
+                let driver = try Driver(cluster.master, database: "d")
+                let blocker = try Driver(slave, database: "d")
+                let reader = try Driver(slave, database: "d")
                 let hasIndex = { try slave.root("SHOW INDEX FROM d.t") != "" }
                 // This lock keeps the applier inside the transaction until the reader has begun.
                 for sql in [

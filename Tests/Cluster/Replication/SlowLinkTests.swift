@@ -83,11 +83,13 @@ extension LongTier {
                     #"{"journalBytesMax": 16777216, "journalSegmentBytes": 1048576, "heartbeatMs": 200, "peerTimeoutMs": 2000}"#,
             ]
             try Cluster.run(settings) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v LONGBLOB)")
                 try cluster.waitForSlaves()
-                let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(300)")
+                let socket = Processes.quoted(slave.socket)
+                let lock = "LOCK TABLES d.t READ; SELECT SLEEP(300)"
                 let locked = Background {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
                 }

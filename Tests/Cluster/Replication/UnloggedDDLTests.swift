@@ -89,7 +89,8 @@ extension LongTier {
 
         /// Returns the sessions that hold the lock and wait for it.
         private func beginBlockedDDL(on master: NodeProcess) throws -> [Any] {
-            let (holder, waiter) = (try Driver(master, database: "d"), try master.connect())
+            let holder = try Driver(master, database: "d")
+            let waiter = try master.connect()
             for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
             try waiter.send("ALTER TABLE d.t ADD j INT\n")
             try waitUntil("it waits") { try master.root("SHOW PROCESSLIST").contains("metadata lock") }
@@ -201,7 +202,8 @@ extension LongTier {
                 try driver.run("ALTER TABLE t COMMENT 'done'")
                 // The connection of this statement is killed while it waits for a lock. With WAIT, no probe waits in
                 // its place.
-                let (holder, waiter) = (try Driver(cluster.master, database: "d"), try cluster.master.connect())
+                let holder = try Driver(cluster.master, database: "d")
+                let waiter = try cluster.master.connect()
                 for sql in ["BEGIN", "SELECT * FROM t"] { try holder.run(sql) }
                 try waiter.send("TRUNCATE d.t WAIT 60\n")
                 let thread = try waitFor("it waits") {

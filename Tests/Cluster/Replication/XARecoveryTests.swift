@@ -137,7 +137,8 @@ extension LongTier {
         @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"])
         func `a slave applies an XA statement that only its binlog has`(last: String) throws {
             try run { cluster in
-                let (slave, driver) = (cluster.slave(1), try branch(cluster.master, 1))
+                let slave = cluster.slave(1)
+                let driver = try branch(cluster.master, 1)
                 if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
                 try cluster.waitForSlaves()
                 // The applier is kept before its commit until the node is held, because the node would switch semi-sync

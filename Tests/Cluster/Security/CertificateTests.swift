@@ -28,7 +28,8 @@ extension ClusterTier {
             throws
         {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, root) = (cluster.master, cluster.root)
+                let master = cluster.master
+                let root = cluster.root
                 Processes.shell(
                     "cat \(master.data)/certificate.pem \(cluster.slave(1).data)/certificate.pem > \(root)/all.pem"
                 )

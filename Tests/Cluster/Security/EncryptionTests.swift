@@ -43,9 +43,8 @@ extension ClusterTier {
                     node.settings["tls"] = #"{"authorities": "\#(cluster.root)/ca.pem"}"#
                 }
                 for node in cluster.nodes { try node.launch() }
-                let (anna, bob) = (
-                    Self.certificate(of: "anna", in: cluster.root), Self.certificate(of: "bob", in: cluster.root)
-                )
+                let anna = Self.certificate(of: "anna", in: cluster.root)
+                let bob = Self.certificate(of: "bob", in: cluster.root)
                 for (number, node) in cluster.nodes.enumerated() {
                     try waitUntil("\(node.name) lets somebody in") {
                         (try? Driver(node, user: "s", password: "s", .encrypted(nil))) != nil
@@ -168,7 +167,8 @@ extension ClusterTier {
 
         @Test func `a revoked certificate is refused after a reload, and one that ends soon is told of`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                let (master, root) = (cluster.master, cluster.root)
+                let master = cluster.master
+                let root = cluster.root
                 try Self.makeCertificates(in: root, for: ["anna", "bob", "carl", "deputy", "localhost"])
                 func isLetIn(_ name: String) -> Bool {
                     (try? Driver(master, Self.certificate(of: name, in: root))) != nil
@@ -307,7 +307,8 @@ extension ClusterTier {
         }
 
         @Test func `the secret is changed node by node, while all go on, also through a restart`() throws {
-            let (old, new) = ("0123456789abcdef", "fedcba9876543210")
+            let old = "0123456789abcdef"
+            let new = "fedcba9876543210"
             try Cluster.run(slaves: 2, ["cluster": #"{"secret": "\#(old)"}"#]) { cluster in
                 try #require(
                     Processes.shell("umask 077; cd \(cluster.root); echo \(old) > old; echo \(new) > new").code == 0

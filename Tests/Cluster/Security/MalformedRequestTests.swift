@@ -156,7 +156,8 @@ extension LongTier {
                     [UInt8(response.payload.count), 0, 0, 1] + response.payload
                 )
                 defer { close(client) }
-                var (heard, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 1024))
+                var heard = [UInt8]()
+                var chunk = [UInt8](repeating: 0, count: 1024)
                 try waitUntil("the greeting and OK are there") {
                     let count = recv(client, &chunk, chunk.count, 0)
                     heard += chunk.prefix(max(0, count))
@@ -176,7 +177,8 @@ extension LongTier {
 
         @Test func `a file that never comes holds no table, and one that comes too fast no memory`() throws {
             try Cluster.run { cluster in
-                let (master, holder) = (cluster.master, try cluster.master.connect(timeout: 10))
+                let master = cluster.master
+                let holder = try cluster.master.connect(timeout: 10)
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)"] { try holder.ok(sql) }
                 var response = Self.response
                 response.capabilities.insert(.localFiles)
@@ -215,7 +217,8 @@ extension LongTier {
             let file = URL(
                 fileURLWithPath: repositoryRoot + "/Tests/Unit/Protocols/MySQLProtocolTests/Golden/drivers.packets"
             )
-            var (rest, found) = ([UInt8](try Data(contentsOf: file))[...], [[UInt8]]())
+            var rest = [UInt8](try Data(contentsOf: file))[...]
+            var found = [[UInt8]]()
             while rest.count >= 4 {
                 let count = 4 + Int(rest[rest.startIndex]) + Int(rest[rest.startIndex + 1]) << 8
                 // What numbers itself otherwise belongs to a login.

@@ -161,7 +161,8 @@ extension LongTier {
 
         @Test func `a quote beside a combining mark is part of a name, and no way into the node's own SQL`() throws {
             try Cluster.withAccounts(making: Self.makeAccounts) { cluster in
-                let (boss, reader) = (try cluster.master.login("boss"), try cluster.master.login("readsd"))
+                let boss = try cluster.master.login("boss")
+                let reader = try cluster.master.login("readsd")
                 for name in ["a\u{600}``b", "a``\u{301}b", "a\u{600}'b", "a'\u{301}b", "a\u{600}\\"] {
                     try boss.ok("CREATE TABLE d.`\(name)` (`\(name)` INT PRIMARY KEY) SELECT 1 AS `\(name)`")
                     try cluster.follow()

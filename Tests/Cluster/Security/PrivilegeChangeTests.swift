@@ -23,7 +23,8 @@ extension LongTier {
 
         /// Keeps the account's connections busy for as long as `body` takes.
         private func whileBusy(_ node: NodeProcess, _ body: () throws -> Void) throws {
-            let (over, port) = (Over(), node.port)
+            let over = Over()
+            let port = node.port
             let work = (0..<4).map { _ in
                 Background {
                     let client = try Client(port: port, timeout: 30)

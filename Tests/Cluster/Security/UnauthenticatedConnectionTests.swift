@@ -11,7 +11,8 @@ extension LongTier {
                 "limits": #"{"connectionsMax": 50}"#, "failover": #"{"electionTimeoutMs": 1000}"#,
             ]
             try Cluster.run(settings) { cluster in
-                let (master, slave) = (cluster.master, cluster.slave(1))
+                let master = cluster.master
+                let slave = cluster.slave(1)
                 let held = try cluster.nodes.map { node in try (0..<150).map { _ in try node.connect(timeout: 10) } }
                 let asked = try waitFor("a place among the clients") { held[0].first }
                 try asked.ok("CREATE DATABASE d")
@@ -103,7 +104,8 @@ extension LongTier {
                 for client in silent[..<5] { #expect(try client.reply().error?.code == "TOO-MANY-CONNECTIONS") }
                 #expect(try known.value("SELECT 1") == "1")
                 #expect(try node.login("boss").value("SELECT 1") == "1")
-                let (asking, dripping) = (try node.connect(), try node.connect())
+                let asking = try node.connect()
+                let dripping = try node.connect()
                 try waitUntil("talking keeps no stranger in", within: 20) {
                     try? dripping.send(" ")
                     return (try? asking.run(".ping").error != nil) ?? true

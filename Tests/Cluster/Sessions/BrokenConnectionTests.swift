@@ -63,7 +63,8 @@ extension LongTier {
 
         @Test func `a result set ends after a whole row, though the master goes in the middle of one`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (text, json) = (try cluster.slave(1).connect(), try cluster.slave(1).connect())
+                let text = try cluster.slave(1).connect()
+                let json = try cluster.slave(1).connect()
                 try json.send(".format json\n")
                 #expect(try json.line().hasPrefix(#"{"ok":"#))
                 for client in [text, json] {
@@ -82,7 +83,8 @@ extension LongTier {
                 cluster.master.kill()
 
                 #expect(try text.line() == "ROWS seq\tREPEAT('x', 3000000)")
-                var (rows, line) = (0, try text.line())
+                var rows = 0
+                var line = try text.line()
                 while !line.hasPrefix("\\.") {
                     rows += 1
                     try #require(line.utf8.count == "\(rows)\t".utf8.count + 3_000_000, "row \(rows)")

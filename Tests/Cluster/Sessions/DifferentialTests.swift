@@ -43,7 +43,8 @@ extension LongTier {
                     var history: [String] = []
                     func compare(_ requests: [SessionGenerator.Request]) -> Bool {
                         requests.allSatisfy { request in
-                            let (expected, actual) = (request.reply(from: plain), request.reply(from: node))
+                            let expected = request.reply(from: plain)
+                            let actual = request.reply(from: node)
                             history.append("\(request.sql) \(request.values ?? [])")
                             #expect(actual == expected, "seed \(seed):\n\(history.joined(separator: "\n"))")
                             return actual == expected
@@ -74,7 +75,10 @@ private struct SessionGenerator {
         /// The parameters, if it is sent as a prepared statement.
         var values: [String]?
 
-        init(_ sql: String, _ values: [String]? = nil) { (self.sql, self.values) = (sql, values) }
+        init(_ sql: String, _ values: [String]? = nil) {
+            self.sql = sql
+            self.values = values
+        }
 
         func reply(from driver: Driver) -> String {
             do throws(DriverError) {

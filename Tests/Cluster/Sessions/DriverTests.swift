@@ -324,10 +324,12 @@ extension ClusterTier {
             writes: Bool
         ) throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (first, second) = (try Driver(cluster.master), try Driver(cluster.slave(1)))
+                let first = try Driver(cluster.master)
+                let second = try Driver(cluster.slave(1))
                 let thread = second.threadID
                 #expect(first.threadID != thread)
-                let (socket, ids) = (cluster.slave(1).driverSocket, Box<UInt>())
+                let socket = cluster.slave(1).driverSocket
+                let ids = Box<UInt>()
                 let sleeper = Background {
                     let driver = try Driver(socket: socket)
                     ids.set(driver.threadID)

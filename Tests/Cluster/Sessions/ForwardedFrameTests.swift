@@ -101,11 +101,11 @@ extension LongTier {
         /// meanwhile.
         @Test func `a new master delays inserts while it looks up the outcome of a lost COMMIT`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"]) { cluster in
-                let (master, began) = (cluster.slave(1), Clock.nowMs)
+                let master = cluster.slave(1)
+                let began = Clock.nowMs
                 try cluster.switchOver(to: master)
-                let (socket, lock) = (
-                    Processes.quoted(master.socket), "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
-                )
+                let socket = Processes.quoted(master.socket)
+                let lock = "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
                 let locked = Background {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
                 }
@@ -122,8 +122,10 @@ extension LongTier {
 
         @Test func `a COMMIT that arrives after its slave was told of a rollback is refused`() throws {
             try run { cluster in
-                let (session, asking) = (try FrameClient(cluster.master), try FrameClient(cluster.master))
-                let (first, second) = (id(1), id(2))
+                let session = try FrameClient(cluster.master)
+                let asking = try FrameClient(cluster.master)
+                let first = id(1)
+                let second = id(2)
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
                 #expect(try session.commit(id: first) == nil)
                 #expect(try asking.outcome(of: first).contains("committed"))
@@ -140,7 +142,8 @@ extension LongTier {
                 let session = try FrameClient(cluster.master)
                 let asking = try FrameClient(cluster.master)
                 try session.identify(level: 3)
-                let (earlier, asked) = (id(1), id(2))
+                let earlier = id(1)
+                let asked = id(2)
                 #expect(try asking.outcome(of: asked).contains("none"))
                 for isRepetition in [false, true] {
                     #expect(
@@ -231,7 +234,8 @@ extension LongTier {
 
         @Test func `a statement on the direct path is listed and can be killed, and its transaction goes on`() throws {
             try run { cluster in
-                let (holder, session) = (try FrameClient(cluster.master), try FrameClient(cluster.master))
+                let holder = try FrameClient(cluster.master)
+                let session = try FrameClient(cluster.master)
                 try holder.ok("BEGIN", "INSERT INTO d.t VALUES (1, 1)")
                 try session.ok("BEGIN", "INSERT INTO d.t VALUES (2, 2)")
                 for isListed in [false, true] {

@@ -25,10 +25,8 @@ extension ClusterTier {
         @Test func `a setting that the master alone refuses is told once, and then writes go on`() throws {
             let options = #""innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M""#
             // What a session may set of the query cache hangs on the server's own setting.
-            let (with, without) = (
-                #"{"options": {\#(options), "query_cache_type": "1"}}"#,
-                #"{"options": {\#(options), "query_cache_type": "0"}}"#
-            )
+            let with = #"{"options": {\#(options), "query_cache_type": "1"}}"#
+            let without = #"{"options": {\#(options), "query_cache_type": "0"}}"#
             try run(["database": with], master: ["database": without]) { cluster, client in
                 try client.ok("SET SESSION time_zone = '+03:00'")
                 try client.ok("SET SESSION query_cache_type = 2")
@@ -133,10 +131,8 @@ extension ClusterTier {
 
         @Test func `a SET counts for the master once it has succeeded here`() throws {
             let options = #""innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M""#
-            let (with, without) = (
-                #"{"options": {\#(options), "query_cache_type": "1"}}"#,
-                #"{"options": {\#(options), "query_cache_type": "0"}}"#
-            )
+            let with = #"{"options": {\#(options), "query_cache_type": "1"}}"#
+            let without = #"{"options": {\#(options), "query_cache_type": "0"}}"#
             try run(["database": without], master: ["database": with]) { _, client in
                 try client.refused("1298", "SET time_zone = 'Mars/Phobos'")
                 try client.refused("1925", "SET query_cache_type = 2")
@@ -274,7 +270,8 @@ extension ClusterTier {
         @Test func `a master that tells of a session without end is hung up on`() throws {
             try run { cluster, client in
                 cluster.master.kill()
-                let (port, slave) = (cluster.master.port, cluster.slave(1))
+                let port = cluster.master.port
+                let slave = cluster.slave(1)
                 for (answer, more) in [
                     ("OK\n", String(repeating: "x", count: 1 << 16)), ("OK\n. hold=none\n", ""),
                     ("OK\n\u{1}\0\0\0\0", ""),

@@ -34,7 +34,8 @@ extension ClusterTier {
         @Test func `LAST_INSERT_ID is the session's own wherever it is read, on either role`() throws {
             try run { cluster in
                 for node in cluster.nodes {
-                    let (reader, other) = (try node.connect(), try node.connect())
+                    let reader = try node.connect()
+                    let other = try node.connect()
                     var own: String?
                     // Often enough for the reads to be taken for fast ones.
                     for round in 0..<30 {

@@ -59,7 +59,8 @@ extension ClusterTier {
                 let killer = try Driver(cluster.master, database: "d")
                 let insert = "INSERT INTO t SELECT 2 + SLEEP(60) FROM DUAL WHERE 'doomed' <> ''"
                 // A handler and DO absorb the interruption of a statement.
-                let (pause, next) = ("DO SLEEP(60), 'doomed'", "INSERT INTO t VALUES (4)")
+                let pause = "DO SLEEP(60), 'doomed'"
+                let next = "INSERT INTO t VALUES (4)"
                 try killer.run(
                     """
                     CREATE PROCEDURE adds() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO 0; \(insert); \(next); \
@@ -173,7 +174,8 @@ extension ClusterTier {
             try run { cluster in
                 for slave in cluster.slaves { try slave.hold() }
                 defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
-                let (leaver, stayer) = (try cluster.master.connect(), try cluster.master.connect())
+                let leaver = try cluster.master.connect()
+                let stayer = try cluster.master.connect()
                 try leaver.ask("INSERT INTO d.t VALUES (1000 + 2)")
                 try stayer.ask("INSERT INTO d.t VALUES (1000 + 3)")
                 let second = try waitFor("both wait") {
@@ -200,7 +202,8 @@ extension ClusterTier {
         {
             try Cluster.run(slaves: 1, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
                 for node in cluster.nodes {
-                    let (sleeper, other) = (try node.connect(), try node.connect())
+                    let sleeper = try node.connect()
+                    let other = try node.connect()
                     for kill in ["KILL QUERY", "kill hard /* all of it */"] {
                         try sleeper.ask("SELECT SLEEP(60), 'killed'")
                         let found = try waitFor("it sleeps") { try runner(of: "killed", on: [node]) }

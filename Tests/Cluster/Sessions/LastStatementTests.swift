@@ -6,7 +6,8 @@ extension LongTier {
     @Suite struct LastStatementTests {
         @Test func `warnings and errors can be asked for`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                let (driver, other) = (try Driver(cluster.master), try Driver(cluster.master))
+                let driver = try Driver(cluster.master)
+                let other = try Driver(cluster.master)
                 let division = ["Warning|1365|Division by 0"]
                 try driver.run("CREATE DATABASE d")
                 try driver.run("CREATE TABLE d.t AS SELECT 1 AS v")

@@ -27,7 +27,8 @@ extension ClusterTier {
         @Test func `a USE that fails leaves a session in its own database`() throws {
             try run { node in
                 try Driver(node).run("CREATE DATABASE other")
-                let (a, b) = (try Driver(node, database: "d"), try Driver(node, database: "other"))
+                let a = try Driver(node, database: "d")
+                let b = try Driver(node, database: "other")
                 try b.run("DO 1")
                 try a.refused(1049, "USE missing")
                 #expect(try a.run("SELECT DATABASE()") == ["d"])
@@ -36,7 +37,8 @@ extension ClusterTier {
 
         @Test func `a new session's first question about warnings is about its own`() throws {
             try run { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 try a.ok("SELECT 1/0")
                 #expect(try b.rows("SHOW WARNINGS") == [])
                 #expect(try a.rows("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
@@ -143,7 +145,8 @@ extension ClusterTier {
 
         @Test func `a trigger reads its own session's LAST_INSERT_ID`() throws {
             try run { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 try a.ok("CREATE TABLE d.seen (v INT, last BIGINT)")
                 try a.ok("CREATE TRIGGER d.notes BEFORE INSERT ON d.seen FOR EACH ROW SET NEW.last = LAST_INSERT_ID()")
                 let id = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"])
@@ -155,7 +158,9 @@ extension ClusterTier {
 
         @Test func `a session finds its last id on whichever connection it runs`() throws {
             try run(connections: 2) { node in
-                let (a, b, c) = (try node.connect(), try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
+                let c = try node.connect()
                 #expect(try a.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"] == "1")
                 // Neither touches what the connection it takes holds.
                 func inUse(_ count: Int) throws {
@@ -176,7 +181,8 @@ extension ClusterTier {
 
         @Test func `LASTVAL is a session's own value, or NULL`() throws {
             try run(connections: 2) { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 let own = try #require(try a.value("SELECT NEXTVAL(d.s)"))
                 try b.ok("SELECT d.advances()")
                 #expect(try b.value("SELECT SETVAL(d.s, 500)") == "500")
@@ -195,7 +201,9 @@ extension ClusterTier {
 
         @Test func `LASTVAL shows nothing of what another session's column default took`() throws {
             try run(connections: 1) { node in
-                let (a, b, c) = (try node.connect(), try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
+                let c = try node.connect()
                 try a.ok("BEGIN")
                 let own = try a.value("INSERT INTO d.numbered (v) VALUES (1) RETURNING id")
                 #expect(try a.value("SELECT LASTVAL(d.s)") == own, "a transaction keeps it")
@@ -211,7 +219,8 @@ extension ClusterTier {
 
         @Test func `@@last_gtid is of the session's own last write`() throws {
             try run(connections: 3) { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 let first = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").gtid)
                 try b.ok("SELECT 1")
                 #expect(try b.value("SELECT @@last_gtid") == "")
@@ -225,7 +234,8 @@ extension ClusterTier {
 
         @Test func `@@last_gtid shows nothing of a failed statement of another session`() throws {
             try run { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 try a.ok("CREATE TABLE d.first (a INT)")
                 let own = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").gtid)
                 // The first is dropped and logged, the second's name is all that the client hears.
@@ -239,7 +249,9 @@ extension ClusterTier {
             try run(connections: 2) { node in
                 try node.connect().ok("INSERT INTO d.t (v) VALUES (1)")
                 for sql in ["SELECT locks()", "DO locks()", "SELECT locks() FROM t FOR UPDATE"] {
-                    let (a, b, c) = (try node.connect(), try node.connect(), try node.connect())
+                    let a = try node.connect()
+                    let b = try node.connect()
+                    let c = try node.connect()
                     // The function is of their own database: where it is of another, the server tells of a change.
                     for client in [a, b, c] { try client.ok("USE d") }
                     try a.ok(sql)
@@ -258,7 +270,8 @@ extension ClusterTier {
 
         @Test func `a session that fails to enter a database stays where it is`() throws {
             try run { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 for name in ["d0", "d1"] {
                     try a.ok("CREATE DATABASE \(name)")
                     try a.ok("CREATE TABLE \(name).x (v INT)")
@@ -280,7 +293,8 @@ extension ClusterTier {
 
         @Test func `a session whose database is dropped goes on in another`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                let (a, b) = (try cluster.master.connect(), try cluster.master.connect())
+                let a = try cluster.master.connect()
+                let b = try cluster.master.connect()
                 try a.ok("CREATE DATABASE gone")
                 try b.ok("CREATE DATABASE stays")
                 try a.ok("USE gone")
@@ -296,7 +310,8 @@ extension ClusterTier {
 
         @Test func `a variable set for one statement binds no connection`() throws {
             try run { node in
-                let (a, b) = (try node.connect(), try node.connect())
+                let a = try node.connect()
+                let b = try node.connect()
                 try a.ok("SET STATEMENT sql_select_limit = 1 FOR SELECT 1")
                 #expect(try b.value("SELECT 2") == "2")
                 #expect(try a.value("SELECT 3") == "3")
@@ -317,8 +332,12 @@ extension ClusterTier {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) {
                 cluster in
                 let sessions = try (0..<6).map { _ in try Driver(cluster.slave(1), database: "d") }
-                let (counting, warned, blocker, writer) = (sessions[0], sessions[1], sessions[2], sessions[3])
-                let (joining, reading) = (sessions[4], sessions[5])
+                let counting = sessions[0]
+                let warned = sessions[1]
+                let blocker = sessions[2]
+                let writer = sessions[3]
+                let joining = sessions[4]
+                let reading = sessions[5]
                 for driver in [counting, joining, reading] {
                     try driver.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1")
                 }

@@ -85,9 +85,8 @@ extension ClusterTier {
                         }
                     }
                     let driver = try session(node, [])
-                    let (statement, restoring) = (
-                        try driver.prepare("SELECT CONCAT('a', ?)"), try driver.prepare("SET NAMES 'utf8mb4'")
-                    )
+                    let statement = try driver.prepare("SELECT CONCAT('a', ?)")
+                    let restoring = try driver.prepare("SET NAMES 'utf8mb4'")
                     let harmless = [
                         "SET NAMES utf8mb4", "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,PIPES_AS_CONCAT'",
                         "SET STATEMENT sql_mode = ORACLE FOR DO 0",

@@ -10,7 +10,10 @@ extension ClusterTier {
             var end: [String] = []
             var description: String { statements.joined(separator: "; ") }
 
-            init(_ statements: String..., end: String...) { (self.statements, self.end) = (statements, end) }
+            init(_ statements: String..., end: String...) {
+                self.statements = statements
+                self.end = end
+            }
         }
 
         private static let kept = [
@@ -135,7 +138,8 @@ extension ClusterTier {
 
         @Test func `a session keeps its connection as long as something of it is there, and no longer`() throws {
             try Cluster.run(slaves: 0, ["session": #"{"files": true}"#]) { cluster in
-                let (client, watcher) = (try cluster.master.connect(), try cluster.master.connect())
+                let client = try cluster.master.connect()
+                let watcher = try cluster.master.connect()
                 for sql in [
                     "CREATE DATABASE d", "CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)",
                     "CREATE SEQUENCE d.s", "CREATE PROCEDURE d.assigns() SET @x = 5",
@@ -166,7 +170,8 @@ extension ClusterTier {
 
         @Test func `what a session locks for its backup stays locked, and goes with its client`() throws {
             try Cluster.run(slaves: 0) { cluster in
-                let (backup, writer) = (try cluster.master.connect(), try cluster.master.connect())
+                let backup = try cluster.master.connect()
+                let writer = try cluster.master.connect()
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT)"] { try writer.ok(sql) }
                 for stage in ["START", "FLUSH", "BLOCK_DDL", "BLOCK_COMMIT"] { try backup.ok("BACKUP STAGE \(stage)") }
                 // Others use the connections that are free.

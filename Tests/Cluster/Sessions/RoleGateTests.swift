@@ -7,7 +7,8 @@ extension ClusterTier {
     @Suite struct RoleGateTests {
         @Test func `each role runs what the table of statements says`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, slave) = (try cluster.master.connect(), try cluster.slave(1).connect())
+                let master = try cluster.master.connect()
+                let slave = try cluster.slave(1).connect()
                 try master.ok("CREATE DATABASE d")
                 try master.ok("CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY, v INT)")
                 try master.ok("CREATE SEQUENCE d.q")
@@ -63,7 +64,8 @@ extension ClusterTier {
 
         @Test func `clients have the rights to administer, and no more than that`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (master, slave) = (try cluster.master.connect(), try cluster.slave(1).connect())
+                let master = try cluster.master.connect()
+                let slave = try cluster.slave(1).connect()
                 for sql in [
                     "FLUSH STATUS", "SET GLOBAL long_query_time = 9", "SET @@global.sort_buffer_size = 300000",
                     "RESET QUERY CACHE",

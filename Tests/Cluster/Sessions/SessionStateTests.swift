@@ -106,10 +106,8 @@ extension LongTier {
                 "GRANT PROCESS ON *.* TO every",
             ]) {
                 cluster in
-                let (one, every) = (
-                    try Driver(cluster.slave(1), user: "one", password: "p"),
-                    try Driver(cluster.master, user: "every", password: "p")
-                )
+                let one = try Driver(cluster.slave(1), user: "one", password: "p")
+                let every = try Driver(cluster.master, user: "every", password: "p")
                 let users =
                     "SELECT DISTINCT USER FROM information_schema.PROCESSLIST WHERE USER IN ('one', 'every') ORDER BY 1"
                 #expect(try one.run(users) == ["one"])
@@ -119,9 +117,8 @@ extension LongTier {
 
         @Test func `a slave's session is writable, and sees the writes of the node's other sessions`() throws {
             try Cluster.runWithSchema([Self.table, "CREATE TABLE blocked (i INT PRIMARY KEY)"]) { cluster in
-                let (writer, reader) = (
-                    try Driver(cluster.slave(1), database: "d"), try Driver(cluster.slave(1), database: "d")
-                )
+                let writer = try Driver(cluster.slave(1), database: "d")
+                let reader = try Driver(cluster.slave(1), database: "d")
                 #expect(try reader.run("SELECT @@GLOBAL.read_only, @@SESSION.tx_read_only") == ["0|0"])
                 #expect(
                     try reader.run("SHOW VARIABLES WHERE Variable_name IN ('read_only', 'tx_read_only')") == [
@@ -156,15 +153,15 @@ extension LongTier {
                     "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
                     "START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */",
                 ]
-                let (dump, writer, replica) = (
-                    try Driver(slave, database: "d"), try Driver(slave, database: "d"), try Driver(slave)
-                )
+                let dump = try Driver(slave, database: "d")
+                let writer = try Driver(slave, database: "d")
+                let replica = try Driver(slave)
                 try replica.run("SET autocommit = 0")
                 // A slave rotates its binlog by itself.
                 func ownFile() throws -> Substring { try slave.root("SHOW MASTER STATUS").prefix { !$0.isWhitespace } }
-                let (before, file, after) = (
-                    try ownFile(), try replica.run("SHOW MASTER STATUS")[0].prefix { $0 != "|" }, try ownFile()
-                )
+                let before = try ownFile()
+                let file = try replica.run("SHOW MASTER STATUS")[0].prefix { $0 != "|" }
+                let after = try ownFile()
                 #expect((before...after).contains(file))
                 #expect(!replica.isAutocommit)
 

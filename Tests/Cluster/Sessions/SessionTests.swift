@@ -50,7 +50,8 @@ extension ClusterTier {
         @Test func `transactions, on either role`() throws {
             try run { cluster in
                 for node in cluster.nodes {
-                    let (client, other) = (try node.connect(), try cluster.master.connect())
+                    let client = try node.connect()
+                    let other = try cluster.master.connect()
                     let count = "SELECT COUNT(*) FROM d.t"
                     let before = try other.value(count)
                     try client.ok("BEGIN")
@@ -92,7 +93,8 @@ extension ClusterTier {
 
         @Test func `LAST_INSERT_ID is a session's own`() throws {
             try run { cluster in
-                let (a, b) = (try cluster.master.connect(), try cluster.master.connect())
+                let a = try cluster.master.connect()
+                let b = try cluster.master.connect()
                 let mine = try #require(try a.ok("INSERT INTO d.t (v) VALUES (1)").fields["insert_id"])
                 try b.ok("INSERT INTO d.t (v) VALUES (2)")
                 try a.ok("SELECT 1")

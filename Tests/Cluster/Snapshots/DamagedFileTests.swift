@@ -64,7 +64,9 @@ extension LongTier {
         func `what a damaged node acknowledged is not lost in an election, and it mends itself`(loss: Loss) throws {
             try run { cluster in
                 try write(100, cluster)
-                let (old, damaged, behind) = (cluster.master, cluster.slave(1), cluster.slave(2))
+                let old = cluster.master
+                let damaged = cluster.slave(1)
+                let behind = cluster.slave(2)
                 damaged.kill()
                 old.kill()
                 try loss.happens(to: damaged)
@@ -107,7 +109,8 @@ extension LongTier {
         @Test func `where no node has all of it, an operator says that it is given up`() throws {
             try run { cluster in
                 try write(100, cluster)
-                let (damaged, behind) = (cluster.slave(1), cluster.slave(2))
+                let damaged = cluster.slave(1)
+                let behind = cluster.slave(2)
                 damaged.kill()
                 cluster.master.kill()
                 try Loss.bitFlipped.happens(to: damaged)
@@ -123,7 +126,8 @@ extension LongTier {
                     refused?.message.contains("has lost a part of its log") == true,
                     "\(refused.map { $0.message } ?? "-")"
                 )
-                let (other, id) = (try behind.connect().run(".promote").error, try damaged.status("node"))
+                let other = try behind.connect().run(".promote").error
+                let id = try damaged.status("node")
                 #expect(other?.message.contains("node \(id) ") == true, "\(other.map { $0.message } ?? "-")")
                 let client = try damaged.connect()
                 try client.ok(".promote force")

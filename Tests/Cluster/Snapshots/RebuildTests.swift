@@ -106,7 +106,8 @@ extension ClusterTier {
         @Test func `while it is rebuilt it answers with what it has, and acknowledges what comes`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try client.ok("CREATE TABLE d.big (id INT PRIMARY KEY, v LONGTEXT)")
                 for part in 0..<6 {
                     try client.ok(
@@ -158,7 +159,8 @@ extension ClusterTier {
         @Test func `a thread that was killed, and a lock, are waited for`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 let thread = try slave.root("SELECT id FROM information_schema.processlist WHERE command = 'Slave_SQL'")
                 try slave.root("KILL \(thread)")
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
@@ -193,7 +195,8 @@ extension ClusterTier {
         @Test func `what was mended by hand needs no rebuild`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try cluster.master.connect().ok("INSERT INTO d.t SELECT seq, 0 FROM d.seq_1000_to_1100")
                 try cluster.waitForSlaves()
                 try slave.root("SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1")
@@ -213,7 +216,8 @@ extension ClusterTier {
             throws
         {
             try Cluster.run(slaves: 1) { cluster in
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 // Nobody but the master has it, and its binlog tells only how it is changed.
                 try cluster.master.root(
                     "SET sql_log_bin=0; CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY, v INT)"
@@ -235,7 +239,8 @@ extension ClusterTier {
         @Test func `an operator who insists gets a copy, whatever the slave has`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 // A difference that nothing else would notice.
                 try slave.root("SET sql_log_bin=0; UPDATE d.t SET v = 99 WHERE id = 1")
                 #expect(try slave.connect().ok(".rebuild").word("rebuild") == "begun")
@@ -258,7 +263,8 @@ extension ClusterTier {
         @Test func `a slave whose database does not start stays, says so, and is rebuilt by a word`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)
-                let (slave, client) = (cluster.slave(1), try cluster.master.connect())
+                let slave = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try waitUntil("it votes") { try slave.status("members") == "1=voter 2=voter" }
                 try slave.stop()
                 try #require(Processes.shell("echo no > \(slave.data)/mariadb/ibdata1").code == 0)
@@ -290,7 +296,8 @@ extension ClusterTier {
         {
             try Cluster.run(["failover": #"{"mode": "automatic", "electionTimeoutMs": 1000}"#]) { cluster in
                 try fill(cluster)
-                let (stuck, client) = (cluster.slave(1), try cluster.master.connect())
+                let stuck = cluster.slave(1)
+                let client = try cluster.master.connect()
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
                 try stuck.root("SET sql_log_bin=0; DROP TABLE d.t")
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")

@@ -54,7 +54,8 @@ extension LongTier {
         @Test func `one snapshot is given at a time, the other slave waits`() throws {
             try Cluster.run(slaves: 0, ["replication": "{\"acks\": 0}"]) { cluster in
                 try cluster.fillUnreplayable()
-                let (first, second) = (try cluster.add("slave1"), try cluster.add("slave2"))
+                let first = try cluster.add("slave1")
+                let second = try cluster.add("slave2")
                 try first.launch()
                 let pid = try cluster.master.holdCopy(to: first)
                 try second.launch()
@@ -89,7 +90,8 @@ extension LongTier {
 
         @Test func `files on which no database starts give way to those that they replaced`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v LONGTEXT)")
                 try cluster.waitForSlaves()
@@ -113,7 +115,8 @@ extension LongTier {
 
         @Test func `a copy that holds more than it is said to gives way to what it replaced`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (id INT PRIMARY KEY, v LONGTEXT)")
                 try client.ok("INSERT INTO d.t VALUES (1, 'x')")

@@ -110,7 +110,8 @@ extension ClusterTier {
 
         @Test func `a slave with more than its master has is left as it is`() throws {
             try Cluster.run(slaves: 1) { cluster in
-                let (client, slave) = (try cluster.master.connect(), cluster.slave(1))
+                let client = try cluster.master.connect()
+                let slave = cluster.slave(1)
                 try client.ok("CREATE DATABASE d")
                 for number in 0..<5 { try client.ok("CREATE TABLE d.t\(number) (id INT PRIMARY KEY)") }
                 try cluster.waitForSlaves()

@@ -199,7 +199,9 @@ final class Driver {
     var toldDatabase: [String] { told(SESSION_TRACK_SCHEMA) }
 
     private func told(_ kind: enum_session_state_type) -> [String] {
-        var (told, text, count) = ([String](), UnsafePointer<CChar>?.none, 0)
+        var told = [String]()
+        var text = UnsafePointer<CChar>?.none
+        var count = 0
         var isOver = mysql_session_track_get_first(mysql, kind, &text, &count) != 0
         while !isOver, let start = text {
             told.append(String(decoding: UnsafeRawBufferPointer(start: start, count: count), as: UTF8.self))

@@ -15,7 +15,8 @@ final class Knocker: Sendable {
     private let group = DispatchGroup()
 
     init(port: UInt16, uuid: String) {
-        (self.port, self.uuid) = (port, uuid)
+        self.port = port
+        self.uuid = uuid
         DispatchQueue(label: uuid).async(group: group) { [self] in
             while !isStopped.load(ordering: .relaxed), !knock() {}
         }

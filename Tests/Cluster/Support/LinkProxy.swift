@@ -84,7 +84,12 @@ final class LinkProxy: Sendable {
     func changeNext() { state.withLock { $0.changesNext = true } }
 
     /// Ends the open connections and drops what they hold. New ones work.
-    func cut() { state.withLock { ($0.cutCount, $0.held) = ($0.cutCount + 1, []) } }
+    func cut() {
+        state.withLock {
+            $0.cutCount = $0.cutCount + 1
+            $0.held = []
+        }
+    }
 
     func stop() {
         state.withLock { $0.isOver = true }
@@ -122,7 +127,8 @@ final class LinkProxy: Sendable {
     }
 
     private func pump(_ from: Int32, _ to: Int32, _ way: Way) {
-        var (chunk, pending) = ([UInt8](repeating: 0, count: 1 << 16), [UInt8]())
+        var chunk = [UInt8](repeating: 0, count: 1 << 16)
+        var pending = [UInt8]()
         var look = pollfd(fd: from, events: Int16(POLLIN), revents: 0)
         var delayed: [(due: ContinuousClock.Instant, bytes: [UInt8])] = []
         let cutCount = state.withLock { $0.cutCount }
@@ -171,7 +177,8 @@ final class LinkProxy: Sendable {
     private func drops() -> Bool {
         state.withLock {
             guard $0.isFrameUnwanted else { return false }
-            ($0.isFrameUnwanted, $0.framesDropped) = (false, $0.framesDropped + 1)
+            $0.isFrameUnwanted = false
+            $0.framesDropped = $0.framesDropped + 1
             return true
         }
     }

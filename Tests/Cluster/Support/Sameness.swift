@@ -121,7 +121,8 @@ struct Contents {
             """
         )
         .rows {
-            let (kind, name) = (row[0] ?? "", "`\(row[1] ?? "")`.`\(row[2] ?? "")`")
+            let kind = row[0] ?? ""
+            let name = "`\(row[1] ?? "")`.`\(row[2] ?? "")`"
             lines["\(kind) \(name)"] = try client.ok("SHOW CREATE \(kind) \(name)").rows[0][2]
         }
         for row in try client.ok(

@@ -81,7 +81,8 @@ extension ClusterTier {
 
         @Test func `a session that keeps a connection for its counts gives it to one that is already waiting`() throws {
             try Cluster.runWithSchema(Self.schema, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
-                let (holder, waiter) = (try cluster.master.connect(), try cluster.master.connect())
+                let holder = try cluster.master.connect()
+                let waiter = try cluster.master.connect()
                 try holder.send("SELECT SQL_CALC_FOUND_ROWS SLEEP(1)\n")
                 let running = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
                 try waitUntil("the query runs") { try cluster.master.root(running) == "1" }

@@ -28,7 +28,8 @@ extension LongTier {
         @Test func `a commit that waits is open, whatever its client is told or does`() throws {
             try Cluster.runForOutcomes { cluster, client in
                 for slave in cluster.slaves { try slave.hold() }
-                let (told, gone) = (try cluster.master.connect(), try cluster.master.connect())
+                let told = try cluster.master.connect()
+                let gone = try cluster.master.connect()
                 try told.ok(".id told")
                 try told.ask("INSERT INTO d.t (v) VALUES (1)")
                 try cluster.waitUntilCommitWaits()

@@ -233,7 +233,8 @@ extension ClusterTier {
             ]) {
                 cluster,
                 session in
-                let (driver, marks) = (try session(), try Driver(cluster.master))
+                let driver = try session()
+                let marks = try Driver(cluster.master)
                 var expected = 0
                 for (sql, count) in [
                     ("SELECT NEXTVAL(s), SPACE(1000) FROM seq_1_to_3000", 3000), ("SELECT n, SPACE(1000) FROM v", 2000),

@@ -32,7 +32,8 @@ extension ClusterTier {
                 var sessions: [(sql: String, value: Int, driver: Driver)] = []
                 for node in [cluster.master, cluster.slave(1), cluster.slave(2)] {
                     for (form, value) in forms.flatMap({ [($0, 0), ($0, 1)] }) {
-                        let (sql, driver) = (form.replacing("?", with: "\(value)"), try session(node))
+                        let sql = form.replacing("?", with: "\(value)")
+                        let driver = try session(node)
                         for sql in ["SET autocommit = \(1 - value)", sql] { try run(sql, driver) }
                         sessions.append((sql, value, driver))
                     }

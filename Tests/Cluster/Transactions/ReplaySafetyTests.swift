@@ -85,9 +85,8 @@ extension ClusterTier {
                     """,
                     "INSERT INTO orders VALUES (2)", "INSERT INTO notes (v) VALUES (bump())", "SELECT * FROM touching",
                 ].map { try session(slave, "BEGIN", $0) }
-                let (spilled, failed) = (
-                    try session(slave, "BEGIN", "SELECT * FROM spilling"), try session(slave, "BEGIN")
-                )
+                let spilled = try session(slave, "BEGIN", "SELECT * FROM spilling")
+                let failed = try session(slave, "BEGIN")
                 try failed.refused(1062, "INSERT INTO guarded VALUES (1)")
                 try cluster.waitForSlaves()
                 try cluster.replaceMaster()
@@ -122,9 +121,8 @@ extension ClusterTier {
                     ] {
                         try inserter.run(sql)
                     }
-                    let (drawer, hidden) = (
-                        try session(node, "INSERT INTO drawn VALUES ()"), try session(node, "DO NEXTVAL(s)")
-                    )
+                    let drawer = try session(node, "INSERT INTO drawn VALUES ()")
+                    let hidden = try session(node, "DO NEXTVAL(s)")
                     let counter = try session(
                         node,
                         "SELECT SQL_CALC_FOUND_ROWS k FROM t LIMIT 1 FOR UPDATE",

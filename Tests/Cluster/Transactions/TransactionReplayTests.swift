@@ -190,10 +190,12 @@ extension ClusterTier {
         /// `DDBNODE_KILLS` sets the number of kills.
         @Test func `clients that never retry get through kills of the master, and nothing is applied twice`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
-                var (inFlightCount, errors) = (0, [String]())
+                var inFlightCount = 0
+                var errors = [String]()
                 let kills = getenv("DDBNODE_KILLS").flatMap { Int(String(cString: $0)) } ?? 3
                 for _ in 0..<kills {
-                    let (leader, tally) = (try cluster.waitForLeader(), Tally())
+                    let leader = try cluster.waitForLeader()
+                    let tally = Tally()
                     let others = cluster.nodes.filter { $0 !== leader }
                     for sql in ["DELETE FROM d.t", "UPDATE d.k SET v = 0"] { try Driver(leader).run(sql) }
                     let clients = try (1...8).map { client in
@@ -213,7 +215,8 @@ extension ClusterTier {
                         if client <= 6 {
                             #expect(try checker.run("SELECT v FROM k WHERE id = \(client)") == ["\(stored.count)"])
                         }
-                        (inFlightCount, errors) = (inFlightCount + work.inFlightCount, errors + work.errors)
+                        inFlightCount = inFlightCount + work.inFlightCount
+                        errors = errors + work.errors
                     }
                 }
                 print("replay: \(kills) kills, \(inFlightCount) units in flight, \(errors.count) errors \(Set(errors))")

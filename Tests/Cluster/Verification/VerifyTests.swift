@@ -106,7 +106,8 @@ extension ClusterTier {
 
         @Test func `what was changed behind replication's back is named with its key and its node`() throws {
             try run { cluster, client in
-                let (one, two) = (try id(cluster.slave(1)), try id(cluster.slave(2)))
+                let one = try id(cluster.slave(1))
+                let two = try id(cluster.slave(2))
                 try change(cluster.slave(1), "UPDATE d.t SET f = 1e9 WHERE b = 'ä3000'; DELETE FROM d.t WHERE a = 7")
                 try change(
                     cluster.slave(1),
@@ -230,7 +231,8 @@ extension ClusterTier {
 
         @Test func `a slave that is away is told of, and the others are compared`() throws {
             try run { cluster, client in
-                let (one, two) = (try id(cluster.slave(1)), try id(cluster.slave(2)))
+                let one = try id(cluster.slave(1))
+                let two = try id(cluster.slave(2))
                 cluster.slave(2).kill()
                 let reply = try client.ok(".verify d.t")
                 #expect(reply.rows.count == 2)

@@ -116,7 +116,8 @@ final class Campaign {
         }
         let history = load.history.withLock { $0 }
         let check = FinalCheck(history, accounts: Tables.accounts, initialBalance: Tables.initialBalance)
-        var (contents, violations): ([NodeContents], [Violation]) = ([], [])
+        var contents: [NodeContents] = []
+        var violations: [Violation] = []
         do throws(NoReply) {
             for node in cluster.nodes {
                 let held = try cluster.contents(of: node)

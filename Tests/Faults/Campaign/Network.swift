@@ -151,7 +151,8 @@ final class Network {
             "link add \(bridge) type bridge", "addr add \(net).254/24 dev \(bridge)", "link set \(bridge) up",
         ]
         for node in 1...nodes {
-            let (space, end) = (namespace(node), "\(bridge)-\(node)")
+            let space = namespace(node)
+            let end = "\(bridge)-\(node)"
             commands += [
                 "netns add \(space)",
                 "link add \(end) type veth peer name eth0 address \(hardware(node)) netns \(space)",

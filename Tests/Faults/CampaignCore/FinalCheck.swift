@@ -47,7 +47,8 @@ package struct FinalCheck {
     /// the end.
     package func violations(restored: NodeContents, through last: Write, final: NodeContents) -> [Violation] {
         let wrong = history.writes.compactMap { write -> Violation? in
-            let (found, kept) = (count(write, on: restored), count(write, on: final))
+            let found = count(write, on: restored)
+            let kept = count(write, on: final)
             let allowed = write.isOrdered(upTo: last).map { $0 ? [kept] : [0] } ?? [0, kept]
             guard !allowed.contains(found) else { return nil }
             return Violation(
@@ -108,14 +109,14 @@ package struct FinalCheck {
             wanted[transfer.source, default: 0] -= transfer.amount
             wanted[transfer.target, default: 0] += transfer.amount
         }
-        let (sum, total) = (node.balances.values.reduce(0, +), accounts * initialBalance)
+        let sum = node.balances.values.reduce(0, +)
+        let total = accounts * initialBalance
         var found =
             sum == total ? [] : [Violation(.wrongSum, nil, "node \(node.node): all accounts hold \(sum), not \(total)")]
         for account in Set(wanted.keys).union(node.balances.keys).sorted()
         where wanted[account] != node.balances[account] {
-            let (held, due) = (
-                node.balances[account].map { "\($0)" } ?? "nothing", wanted[account].map { "\($0)" } ?? "nothing"
-            )
+            let held = node.balances[account].map { "\($0)" } ?? "nothing"
+            let due = wanted[account].map { "\($0)" } ?? "nothing"
             found.append(
                 Violation(
                     .wrongSum,

@@ -85,7 +85,8 @@ package struct History: Sendable {
     package mutating func watch(fromMs: Int) {
         watchedFromMs = fromMs
         firstAcknowledgedMs = nil
-        (lastAcknowledgedMs, longestSilenceMs) = (fromMs, 0)
+        lastAcknowledgedMs = fromMs
+        longestSilenceMs = 0
     }
 
     /// The longest time since `watch(fromMs:)` in which no write was acknowledged.

@@ -24,7 +24,10 @@ package struct NemesisPlan: Sendable {
     private struct Card {
         let kind: Fault.Kind
         let target: Fault.Target
-        init(_ kind: Fault.Kind, _ target: Fault.Target) { (self.kind, self.target) = (kind, target) }
+        init(_ kind: Fault.Kind, _ target: Fault.Target) {
+            self.kind = kind
+            self.target = target
+        }
         var name: String { "\(kind.rawValue)/\(target.rawValue)" }
     }
 

@@ -24,7 +24,8 @@ enum Main {
         }
         target = wanted
         // It reads the program's name first, whatever that is.
-        var (count, arguments) = (CommandLine.argc - 1, CommandLine.unsafeArgv + 1)
+        var count = CommandLine.argc - 1
+        var arguments = CommandLine.unsafeArgv + 1
         exit(
             runDriver(&count, &arguments) { start, count in
                 target(UnsafeRawBufferPointer(start: start, count: count))

@@ -43,7 +43,8 @@ private func whole(_ input: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
 
 private func requests(_ input: UnsafeRawBufferPointer) {
     func read(_ feed: ((UnsafeRawBufferPointer) -> Void) -> Void) -> [Request] {
-        var (reader, found) = (RequestReader(lineBytesMax: 4096), [Request]())
+        var reader = RequestReader(lineBytesMax: 4096)
+        var found = [Request]()
         feed { piece in
             reader.append(piece)
             while let next = reader.next() {
@@ -64,14 +65,18 @@ private func requests(_ input: UnsafeRawBufferPointer) {
 private func sql(_ input: UnsafeRawBufferPointer) {
     guard let first = input.first else { return }
     var mode = LexicalMode.standard
-    (mode.ansiQuotes, mode.noBackslashEscapes, mode.isOracleMode) = (first & 1 != 0, first & 2 != 0, first & 4 != 0)
+    mode.ansiQuotes = first & 1 != 0
+    mode.noBackslashEscapes = first & 2 != 0
+    mode.isOracleMode = first & 4 != 0
     _ = classify(whole(input), mode: mode, prepared: PreparedStatements())
     _ = DigestText.of(Array(whole(input)), mode: mode, classes: [])
 }
 
 private func http(_ input: UnsafeRawBufferPointer) {
     func read(_ feed: ((UnsafeRawBufferPointer) -> Void) -> Void) -> ([HTTPRequest], HTTPParseError?) {
-        var (reader, found, problem) = (HTTPReader(), [HTTPRequest](), HTTPParseError?.none)
+        var reader = HTTPReader()
+        var found = [HTTPRequest]()
+        var problem = HTTPParseError?.none
         feed { piece in
             reader.append(piece)
             do throws(HTTPParseError) {

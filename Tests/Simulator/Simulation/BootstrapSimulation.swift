@@ -61,7 +61,8 @@ package struct BootstrapSimulation {
     }
 
     private mutating func step(_ number: Int, crashesPerThousand: Int) {
-        let (index, dice) = (random.number(in: nodes.indices), random.number(in: 0..<100))
+        let index = random.number(in: nodes.indices)
+        let dice = random.number(in: 0..<100)
         let isSlow = hasSlowNetwork && crashesPerThousand > 0
         messages += lateMessages.filter { $0.due == number }.map(\.message)
         lateMessages.removeAll { $0.due == number }
@@ -87,9 +88,8 @@ package struct BootstrapSimulation {
         switch nodes[index].phase {
         case .down where nodes[index].cluster != nil: nodes[index].phase = .serving
         case .down:
-            (nodes[index].process, nodes[index].machine) = (
-                random.next(), PeerBootstrap(earlierPeerCount: defect == .anyNodeFounds ? 0 : index)
-            )
+            nodes[index].process = random.next()
+            nodes[index].machine = PeerBootstrap(earlierPeerCount: defect == .anyNodeFounds ? 0 : index)
             ask(index)
         case .asking(let answers): decide(index, answers.map { $0 ?? .undecided })
         // A node that has not been admitted in time restarts.
@@ -114,7 +114,8 @@ package struct BootstrapSimulation {
         case .wait: ask(index)
         case .bootstrap:
             clusterCount += 1
-            (nodes[index].phase, nodes[index].cluster) = (.serving, clusterCount)
+            nodes[index].phase = .serving
+            nodes[index].cluster = clusterCount
         case .join(let other):
             nodes[index].phase = .joining(through: others(of: index)[other])
             messages.append((index, others(of: index)[other], nodes[index].round, .hello))
@@ -137,7 +138,8 @@ package struct BootstrapSimulation {
             nodes[message.to].phase = .asking(answers)
             if !answers.contains(nil) { decide(message.to, answers.compactMap(\.self)) }
         case (.welcome(let cluster), .joining) where message.round == node.round:
-            (nodes[message.to].phase, nodes[message.to].cluster) = (.serving, cluster)
+            nodes[message.to].phase = .serving
+            nodes[message.to].cluster = cluster
         case (.question, _), (.hello, _), (.answer, _), (.welcome, _): break
         }
     }

@@ -39,7 +39,8 @@ struct EntryLog {
     /// How many entries there are up to this position; nil when it is none of them.
     func count(upTo position: Position) -> Int? {
         if position == .start { return 0 }
-        var (low, high) = (0, entries.count)
+        var low = 0
+        var high = entries.count
         while low < high {
             let middle = (low + high) / 2
             if entries[middle].sequence < position.sequence { low = middle + 1 } else { high = middle }

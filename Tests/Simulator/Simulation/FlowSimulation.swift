@@ -27,12 +27,14 @@ package enum FlowSimulation {
                 pause: pauseMs..<pauseMs + random.number(in: 0..<5000)
             ),
         ]
-        var (controller, admission) = (ApplyLagController(), WriteAdmission())
+        var controller = ApplyLagController()
+        var admission = WriteAdmission()
         // Each client waits for its admission, and then for its commit.
         let clientCount = random.number(in: 1..<65)
         let commitUs = Int(Double(clientCount) * 1000 / masterSpeed)
         var commitAtUs = (0..<clientCount).map { _ in random.number(in: 0..<commitUs) }
-        var (committed, committedAtSettle) = (0, 0)
+        var committed = 0
+        var committedAtSettle = 0
 
         for nowMs in 0..<durationMs {
             for client in commitAtUs.indices {

@@ -194,7 +194,8 @@ extension SimulatedNode {
         }
         guard peer.member.kind != .witness, peer.isMatched else { return }
         if leading?.quorum.acked(by: id, to: ack.received) == true { watermarkMoved() }
-        let (committed, now) = (max(leading?.quorum.watermark ?? .start, advertisedPosition), nowMs)
+        let committed = max(leading?.quorum.watermark ?? .start, advertisedPosition)
+        let now = nowMs
         let verdict = leading?.peers[place]?.catchUpRounds.recordAck(
             received: ack.received,
             committed: committed,

@@ -147,7 +147,12 @@ extension SimulatedNode {
             guard beginMembership(marker: .start) else { return }
             configureGate()
         }
-        guard store({ ($0.wrote, $0.sentAhead) = (true, false) }) else { return }
+        guard
+            store({
+                $0.wrote = true
+                $0.sentAhead = false
+            })
+        else { return }
         leading?.isLogOpen = true
         leaderSynced()
         openIfSafe()
@@ -164,7 +169,8 @@ extension SimulatedNode {
 
     private func serve() {
         tell("serves")
-        (servingSinceUs, firstServedUs) = (cluster.nowUs, firstServedUs ?? cluster.nowUs)
+        servingSinceUs = cluster.nowUs
+        firstServedUs = firstServedUs ?? cluster.nowUs
         if isManual {
             cluster.checker.report(
                 "\(name) serves, although its failover.mode is manual and no operator has asked for it"

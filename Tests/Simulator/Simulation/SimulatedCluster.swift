@@ -122,7 +122,8 @@ package final class SimulatedCluster {
         nodes[0].start()
         let withinUs = [5000, 50_000, 1_000_000][random.number(in: 0..<3)]
         for node in nodes[1..<voters] {
-            (node.isWanted, node.master) = (true, 0)
+            node.isWanted = true
+            node.master = 0
             put(.restarted(node: node.place, life: 0), inUs: random.number(in: 0..<withinUs))
         }
     }
@@ -196,7 +197,8 @@ package final class SimulatedCluster {
     /// The preference must not move a master that is where it should be.
     private func checkLeaderStays() {
         guard options.scenario == .sites else { return }
-        let (handovers, untilUs): (Int, Int) = (outcome.siteHandovers, nowUs + 5 * Self.electionTimeoutMs * 1000)
+        let handovers: Int = outcome.siteHandovers
+        let untilUs: Int = nowUs + 5 * Self.electionTimeoutMs * 1000
         let epoch: Epoch? = leader?.election.epoch
         while checker.violation == nil, nowUs < untilUs, leader?.election.epoch == epoch, step() {}
         if outcome.siteHandovers != handovers { checker.report("a master at rest hands over to another site") }

@@ -34,7 +34,10 @@ extension SimulatedNode {
 
     func promoteByForce(as promoted: WriterID, isFinal: Bool) {
         tell("is promoted by force")
-        if isShort { (folder.hasCutOffWrites, folder.acknowledged) = (true, log.end) }
+        if isShort {
+            folder.hasCutOffWrites = true
+            folder.acknowledged = log.end
+        }
         guard
             store(
                 folder.list.forcing(promoted, firstEpochAtRisk: standingEnd.epoch, nowUnixMs: trueMs, isFinal: isFinal)
@@ -161,10 +164,14 @@ extension SimulatedNode {
     @discardableResult func giveWay(to winner: Sender, _ list: MemberList, losesWrites: Bool) -> Bool {
         tell("gives way to \(winner.id)")
         cluster.checkGivingWay(self, to: cluster.nodes[winner.place])
-        let (undone, reports): (WriterID?, Bool) = (
-            side.split?.id ?? folder.undone, losesWrites && !cluster.breaks(.cutOffNotReported)
-        )
-        guard store({ ($0.hasYielded, $0.undone, $0.hasCutOffWrites) = (true, undone, $0.hasCutOffWrites || reports) })
+        let undone: WriterID? = side.split?.id ?? folder.undone
+        let reports: Bool = losesWrites && !cluster.breaks(.cutOffNotReported)
+        guard
+            store({
+                $0.hasYielded = true
+                $0.undone = undone
+                $0.hasCutOffWrites = $0.hasCutOffWrites || reports
+            })
         else { return false }
         let isStored: Bool = list.validationError(for: folder.identity) != nil || store(list)
         perform(election.resign(.othersWentOn(winner.id), nowMs: nowMs))

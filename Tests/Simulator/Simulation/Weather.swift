@@ -122,13 +122,24 @@ struct Weather {
         suspendWeight = 0
         rebuildWeight = 0
         revertWeight = 0
-        (crashWeight, pauseWeight, partitionWeight, clockWeight, linkWeight, handOverWeight) = (0, 0, 0, 0, 0, 0)
+        crashWeight = 0
+        pauseWeight = 0
+        partitionWeight = 0
+        clockWeight = 0
+        linkWeight = 0
+        handOverWeight = 0
     }
 
     /// At the end: nothing fails any more.
     mutating func calm() {
-        (datagramLossPercent, datagramTwicePercent, openFailsPercent, leaderDiesPercent, spitePercent) = (0, 0, 0, 0, 0)
-        (churnPercent, diesStoringPercent, tailLostPercent) = (0, 0, 0)
+        datagramLossPercent = 0
+        datagramTwicePercent = 0
+        openFailsPercent = 0
+        leaderDiesPercent = 0
+        spitePercent = 0
+        churnPercent = 0
+        diesStoringPercent = 0
+        tailLostPercent = 0
         snapshotFailsPercent = 0
         // A master that purged on would outrun every snapshot.
         purgePercent = 0

@@ -22,7 +22,8 @@ package struct Reply {
     package private(set) var error: (code: String, message: String)?
 
     init(rows: [[String?]] = [], error: (code: String, message: String)? = nil) {
-        (self.rows, self.error) = (rows, error)
+        self.rows = rows
+        self.error = error
     }
 
     /// The reply for people.

@@ -53,7 +53,9 @@ package final class DriverClient: Requester {
 
     /// The text with `?` in the place of its numbers.
     private static func split(_ request: String) -> (String, [Int64]) {
-        var (sql, values, digits) = ("", [Int64](), "")
+        var sql = ""
+        var values = [Int64]()
+        var digits = ""
         for character in request + " " {
             if character.isASCII, character.isNumber {
                 digits.append(character)

@@ -36,7 +36,9 @@ extension NodeProcess {
     ///   - id: nil lets the master choose one.
     ///   - master: nil makes this node the first master.
     package func configure(id: Int?, master: NodeAddress?, _ settings: [String: String]) {
-        (role, self.master, self.settings) = (master == nil ? "master" : "slave", master, settings)
+        role = master == nil ? "master" : "slave"
+        self.master = master
+        self.settings = settings
         self.settings["id"] = id.map { "\($0)" }
     }
 

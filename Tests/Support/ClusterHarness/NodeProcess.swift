@@ -36,8 +36,15 @@ package final class NodeProcess {
         master: NodeAddress?,
         settings: [String: String]
     ) throws(Failure) {
-        (self.name, self.number, self.address, program, self.settings) = (name, number, address, binary, settings)
-        (home, userHome, self.role, self.master) = ("\(root)/\(name)", root, role, master)
+        self.name = name
+        self.number = number
+        self.address = address
+        program = binary
+        self.settings = settings
+        home = "\(root)/\(name)"
+        userHome = root
+        self.role = role
+        self.master = master
         try Files.makeDirectory(home)
     }
 

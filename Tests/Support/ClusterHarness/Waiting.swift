@@ -31,7 +31,9 @@ package enum Clock {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         let ms = now.tv_sec * 1000 + now.tv_nsec / 1_000_000 - nowMs
-        var (seconds, parts, text) = (ms / 1000, tm(), [CChar](repeating: 0, count: 32))
+        var seconds = ms / 1000
+        var parts = tm()
+        var text = [CChar](repeating: 0, count: 32)
         gmtime_r(&seconds, &parts)
         strftime(&text, text.count, "%Y-%m-%dT%H:%M:%S", &parts)
         let milliseconds = String(ms % 1000 + 1000).dropFirst()

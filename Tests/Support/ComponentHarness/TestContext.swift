@@ -16,7 +16,10 @@ import NodeLogging
 
     package nonisolated var path: String { folder.path }
 
-    private init(_ context: NodeContext, _ folder: TestDirectory) { (self.context, self.folder) = (context, folder) }
+    private init(_ context: NodeContext, _ folder: TestDirectory) {
+        self.context = context
+        self.folder = folder
+    }
 
     /// - Parameters:
     ///   - members: the cluster's nodes, this one among them.

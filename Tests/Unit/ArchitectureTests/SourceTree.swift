@@ -47,7 +47,8 @@ struct SourceFile {
 
     /// The identifiers in the code, without those in comments and in string literals.
     var identifiers: Set<Substring> {
-        let (quote, blank) = (UInt8(ascii: "\""), UInt8(ascii: " "))
+        let quote = UInt8(ascii: "\"")
+        let blank = UInt8(ascii: " ")
         var found: Set<Substring> = []
         var isInLiteral = false
         for line in lines where !line.utf8.drop(while: { $0 == blank }).starts(with: "//".utf8) {

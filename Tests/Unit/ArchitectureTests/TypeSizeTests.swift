@@ -68,7 +68,8 @@ import Testing
             uses[declaration.name, default: []].formUnion(types.intersection(identifiers.map(String.init)))
         }
         let reachable = uses.mapValues { direct in
-            var (found, next) = (Set<String>(), Array(direct))
+            var found = Set<String>()
+            var next = Array(direct)
             while let type = next.popLast() { if found.insert(type).inserted { next += uses[type] ?? [] } }
             return found
         }

@@ -16,11 +16,14 @@ struct ControlMessageTests {
     )
 
     private func samples() throws -> [any Codable] {
-        let (node, address, gtid) = (
-            try #require(NodeID(rawValue: 2)), NodeAddress(host: "h", port: 1), try #require(GTID("0-258-9"))
-        )
-        let (epoch, time, table) = (Epoch(rawValue: 2), Moment(seconds: 86_400), TableName(database: "d", table: "t"))
-        let (end, name) = (LogEnd(epoch: epoch, sequence: 9), QualifiedName(database: "d", table: "t"))
+        let node = try #require(NodeID(rawValue: 2))
+        let address = NodeAddress(host: "h", port: 1)
+        let gtid = try #require(GTID("0-258-9"))
+        let epoch = Epoch(rawValue: 2)
+        let time = Moment(seconds: 86_400)
+        let table = TableName(database: "d", table: "t")
+        let end = LogEnd(epoch: epoch, sequence: 9)
+        let name = QualifiedName(database: "d", table: "t")
         let history = try #require(LogHistory(wireText: "0-258-9"))
         let record = ClusterConfiguration.Change(
             time: time,
@@ -31,15 +34,20 @@ struct ControlMessageTests {
             formerValue: "0"
         )
         let document = ClusterConfiguration().setting(["k": "1", "gone": nil]).recording([record])
-        let (change, kill) = (
-            ConfigChange(["k": "1", "gone": nil], isForced: true), SessionKill(7, isQuery: true, by: "u")
-        )
+        let change = ConfigChange(["k": "1", "gone": nil], isForced: true)
+        let kill = SessionKill(7, isQuery: true, by: "u")
         let source = ImportSource(address: address, user: "u", password: "p")
-        var (setting, report) = (ConfigReport.Setting("k", origin: "cluster"), NodeReport())
-        (setting.value, setting.nextValue, setting.clusterValue, setting.reason, setting.provenValue) = (
-            "1", "2", "2", "r", "1"
-        )
-        (report.role, report.lagMs, report.settings, report.features) = (.slave, 1, SettingsSummary(), Feature.all)
+        var setting = ConfigReport.Setting("k", origin: "cluster")
+        var report = NodeReport()
+        setting.value = "1"
+        setting.nextValue = "2"
+        setting.clusterValue = "2"
+        setting.reason = "r"
+        setting.provenValue = "1"
+        report.role = .slave
+        report.lagMs = 1
+        report.settings = SettingsSummary()
+        report.features = Feature.all
         report.gateways = [GatewayStatus(name: "g", address: "h:1", keyID: "k", version: "v", clientCount: 1)]
         let admin: [AdminRequest] = [
             .features, .config(.get), .config(.variable(name: "v")), .config(.history), .config(.change(change)),
@@ -137,9 +145,8 @@ struct ControlMessageTests {
     }
 
     @Test func `every message keeps its encoding`() throws {
-        let (samples, golden) = (
-            try samples(), try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
-        )
+        let samples = try samples()
+        let golden = try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
         let lines = samples.map { JSON.line($0) }
         let added = lines.filter { !golden.contains($0) }
         #expect(added.isEmpty, "The file lacks these lines:\n\(added.joined(separator: "\n"))")

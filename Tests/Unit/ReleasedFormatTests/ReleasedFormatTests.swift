@@ -41,9 +41,12 @@ import Testing
     }
 
     private func frames() throws -> [String: Frame] {
-        let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
-        let (early, late) = (Position(GTID("0-1-5")), Position(GTID("0-258-9")))
-        let (nonce, proof) = ([UInt8](repeating: 7, count: 32), [UInt8](repeating: 9, count: 32))
+        let one = try #require(NodeID(rawValue: 1))
+        let two = try #require(NodeID(rawValue: 2))
+        let early = Position(GTID("0-1-5"))
+        let late = Position(GTID("0-258-9"))
+        let nonce = [UInt8](repeating: 7, count: 32)
+        let proof = [UInt8](repeating: 9, count: 32)
         let node = NodeStatus(
             id: two,
             role: .slave,
@@ -108,7 +111,8 @@ import Testing
     }
 
     @Test func `every frame is read and written as it was released`() throws {
-        let (golden, frames) = (try bytes("frames.txt", of: ["0543cd3", "a461fd2", "205324c"]), try frames())
+        let golden = try bytes("frames.txt", of: ["0543cd3", "a461fd2", "205324c"])
+        let frames = try frames()
         let retired = ["ask", "response", "requestFailed"]
         #expect(Set(golden.keys) == Set(frames.keys).union(retired))
         for name in retired { #expect(throws: LinkRefusal.self) { try decode(golden[name] ?? []) } }
@@ -124,7 +128,8 @@ import Testing
         versions: [UInt8]
     ) throws {
         let identity = LinkIdentity(cluster: "ddb", uuid: "a", prove: nil, equal: ==)
-        let (random, one) = ([UInt8](repeating: 7, count: 32), try #require(NodeID(rawValue: 1)))
+        let random = [UInt8](repeating: 7, count: 32)
+        let one = try #require(NodeID(rawValue: 1))
         let hello = Frame.Hello(cluster: "ddb", uuid: "b", id: 2, address: "h:1", nonce: random + versions, proof: [])
         var link = SenderMachine(identity, master: one, epoch: .first, nonce: random, timeoutMs: 1000, nowMs: 0)
         var server = RPCServerMachine(identity, own: one, epoch: .first, nonce: random, idleMsMax: 1000, nowMs: 0)
@@ -149,7 +154,8 @@ import Testing
             #expect(name == "query" || "\(request)".hasPrefix(name), "\(name)")
         }
         for (name, frame) in try bytes("forwarded-replies.txt", of: [release]) {
-            var (written, sequence) = ([UInt8](), UInt8(0))
+            var written = [UInt8]()
+            var sequence = UInt8(0)
             frame.withUnsafeBytes {
                 let reply = ForwardedReply($0)
                 reply?.encode(sequence: &sequence, into: &written)

@@ -18,7 +18,9 @@ package struct ConfigurationWriter: Sendable {
         package let record: [ClusterConfiguration.Change]
 
         package init(id: Int, values: [String: String?], record: [ClusterConfiguration.Change] = []) {
-            (self.id, self.values, self.record) = (id, values, record)
+            self.id = id
+            self.values = values
+            self.record = record
         }
     }
 
@@ -46,7 +48,10 @@ package struct ConfigurationWriter: Sendable {
         let members: MemberSet
         let nowMs: Int
 
-        package init(_ members: MemberSet, nowMs: Int) { (self.members, self.nowMs) = (members, nowMs) }
+        package init(_ members: MemberSet, nowMs: Int) {
+            self.members = members
+            self.nowMs = nowMs
+        }
     }
 
     private enum Phase: Equatable {
@@ -85,7 +90,11 @@ package struct ConfigurationWriter: Sendable {
     private var queue: [(proposal: Proposal, deadlineMs: Int)] = []
 
     package init(own: NodeID, epoch: Epoch, document: ClusterConfiguration) {
-        (self.own, self.epoch, self.document, draft, doubtedBase) = (own, epoch, document, document, document.stamp)
+        self.own = own
+        self.epoch = epoch
+        self.document = document
+        draft = document
+        doubtedBase = document.stamp
     }
 
     /// Whether `document` is the cluster's.
@@ -156,13 +165,17 @@ package struct ConfigurationWriter: Sendable {
             return finish(id, .notStoredLocally) + advance(view)
         }
         if !isReady || new.entries != document.entries { entriesStamp = new.stamp }
-        (document, draft) = (new, new)
+        document = new
+        draft = new
         return advance(view)
     }
 
     /// This node no longer leads the epoch.
     package mutating func resign() -> [Action] {
-        defer { (queue, phase) = ([], .idle) }
+        defer {
+            queue = []
+            phase = .idle
+        }
         let waiting: [Action] = queue.map { .answer(proposal: $0.proposal.id, .deposed) }
         switch phase {
         case .reading, .idle: return waiting
@@ -179,7 +192,8 @@ package struct ConfigurationWriter: Sendable {
             if case let merged = draft.merging(copy), merged.isWithinLimits { draft = merged }
         } else if let doubtedBase, copy.stamp > doubtedBase, !isReady || copy.stamp.epoch < epoch {
             let unstamped: ClusterConfiguration? = draft.isStamped ? nil : draft
-            (self.doubtedBase, draft) = (copy.stamp, unstamped.map(copy.merging) ?? copy)
+            self.doubtedBase = copy.stamp
+            draft = unstamped.map(copy.merging) ?? copy
         } else if isReady, copy.stamp.epoch == epoch, copy.stamp >= document.stamp, copy != document {
             // The other side of a split has had the same epoch, or this node has lost its file.
             draft.stamp = ClusterConfiguration.Stamp(epoch: epoch, version: copy.stamp.version + 1)
@@ -236,7 +250,9 @@ package struct ConfigurationWriter: Sendable {
         guard accepted.contains(own) else { return finish(proposal.id, .notStoredLocally) }
         guard isQuorum(accepted, view.members) else { return finish(proposal.id, .noQuorum) }
         guard new.isWithinLimits else { return finish(proposal.id, .tooLarge) }
-        (draft, doubtedBase, storeRetryAtMs) = (new, nil, .min)
+        draft = new
+        doubtedBase = nil
+        storeRetryAtMs = .min
         phase = .replicating(proposal: proposal.id, revision: new.revision, deadlineMs: view.nowMs + Self.timeoutMs)
         return []
     }

@@ -30,7 +30,8 @@ package struct SentLimits: Equatable, Sendable {
             forked.insert(id)
         }
         guard !forked.contains(id) || ends.isEmpty else { return false }
-        (limits[id], overall) = (nil, nil)
+        limits[id] = nil
+        overall = nil
         forked.remove(id)
         return true
     }

@@ -41,7 +41,9 @@ package struct ConfigChange: Equatable, Codable, Sendable {
     package var isBackupAccess: Bool = false
 
     package init(_ values: [String: String?], isForced: Bool = false, isBackupAccess: Bool = false) {
-        (self.values, self.isForced, self.isBackupAccess) = (values, isForced, isBackupAccess)
+        self.values = values
+        self.isForced = isForced
+        self.isBackupAccess = isBackupAccess
     }
 }
 

@@ -25,7 +25,8 @@ package struct ConfigClient {
     private let session: ConfigSession
 
     package init(_ client: ClusterClient, _ terminal: Terminal) throws(CommandFailure) {
-        (self.client, self.terminal) = (client, terminal)
+        self.client = client
+        self.terminal = terminal
         session = try ConfigSession(client)
     }
 

@@ -114,7 +114,8 @@ package struct Rotation {
             {
                 throw CommandFailure("node \(node.id) keeps its certificate, as do those after it: \(error.message)")
             }
-            let (file, days): (String, String) = (reply["file"] ?? "-", reply["days_left"] ?? "-")
+            let file: String = reply["file"] ?? "-"
+            let days: String = reply["days_left"] ?? "-"
             switch reply["certificate"] {
             case "generated": terminal.say("Node \(node.id) has a new key and certificate, in \(file).")
             case "reloaded": terminal.say("Node \(node.id) has read your \(file) again, which expires in \(days) days.")

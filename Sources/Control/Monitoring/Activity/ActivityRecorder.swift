@@ -34,7 +34,9 @@ import Telemetry
         clients: @escaping () -> ClientLoops,
         stepEnded: @escaping (ActivityTotals, Int) -> Void
     ) {
-        (self.context, self.clients, self.stepEnded) = (context, clients, stepEnded)
+        self.context = context
+        self.clients = clients
+        self.stepEnded = stepEnded
     }
 
     var blocking: BlockingWatch.Blocking? { watch.worst }
@@ -53,7 +55,8 @@ import Telemetry
         guard isBusy else { return lastSampleMs = nowMs }
         guard let dueMs = nextSampleMs, nowMs >= dueMs else { return }
         let weightMs: Int = min(nowMs - lastSampleMs, Self.intervalMsMax)
-        (lastSampleMs, nextSampleMs) = (nowMs, nil)
+        lastSampleMs = nowMs
+        nextSampleMs = nil
         clients().sampleActivity(weightMs: weightMs) { [self] sample in
             nextSampleMs = nowMs + min(Self.restFactor * (EventLoop.nowMs() - nowMs), Self.intervalMsMax)
             record(sample)
@@ -107,7 +110,8 @@ import Telemetry
         var ended: ActivityTotals = totals
         for (_, meter) in clients().meters { ended.add(meter.takeRecent()) }
         let time: Int = stepStart
-        (totals, stepStart) = (ActivityTotals(), ActivityLevel.all[0].start(of: Moment.now.seconds))
+        totals = ActivityTotals()
+        stepStart = ActivityLevel.all[0].start(of: Moment.now.seconds)
         guard !ended.isEmpty else { return }
         for (text, plan) in plans { ended.statements[text]?.plan = plan }
         ended.trim(statementsMax: ActivityStore.statementsMax, marksMax: ActivityStore.marksMax)

@@ -24,7 +24,10 @@ import Telemetry
     /// Why the last write has failed.
     private(set) var failure: String?
 
-    init(_ loop: EventLoop, directory: String) { (self.loop, self.directory) = (loop, directory) }
+    init(_ loop: EventLoop, directory: String) {
+        self.loop = loop
+        self.directory = directory
+    }
 
     private func run<Value: Sendable>(
         _ work: @escaping @Sendable () -> Value,

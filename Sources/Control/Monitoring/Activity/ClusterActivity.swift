@@ -38,7 +38,9 @@ package import Telemetry
         }
 
     init(_ context: NodeContext, clients: @escaping () -> ClientLoops, broadcast: @escaping Broadcast) {
-        (self.context, self.clients, self.broadcast) = (context, clients, broadcast)
+        self.context = context
+        self.clients = clients
+        self.broadcast = broadcast
         store = ActivityStore(context.loop, directory: context.directory.path + "/activity")
     }
 
@@ -70,7 +72,8 @@ package import Telemetry
             )
         }
         broadcast(.read(period)) { answers in
-            var (copies, gaps): ([[Int: ActivityReport]], [String]) = ([], [])
+            var copies: [[Int: ActivityReport]] = []
+            var gaps: [String] = []
             for (node, reply) in answers {
                 guard case .activity(let reports, let failure)? = reply else {
                     gaps.append(

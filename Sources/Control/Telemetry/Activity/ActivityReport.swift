@@ -19,7 +19,8 @@ package struct ActivityLevel: Equatable, Sendable {
     /// Returns the whole steps that cover a period, at the finest level that still has it. Nil if nothing of it is
     /// kept.
     package static func covering(since: Int, until: Int, now: Int) -> ActivityPeriod? {
-        let (since, until): (Int, Int) = (max(since, now - keptSecondsMax), min(until, now + 1))
+        let since: Int = max(since, now - keptSecondsMax)
+        let until: Int = min(until, now + 1)
         guard since < until else { return nil }
         let level: ActivityLevel =
             all.first { now - since <= $0.keptSeconds && until - since <= stepsMax * $0.seconds + 1 }

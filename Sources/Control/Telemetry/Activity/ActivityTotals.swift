@@ -41,7 +41,9 @@ package struct ActivityMark: Hashable, Codable, Sendable {
     package let text: String
 
     package init(unixSeconds: Int, _ kind: Kind, _ text: String) {
-        (self.unixSeconds, self.kind, self.text) = (unixSeconds, kind, String(text.prefix(200)))
+        self.unixSeconds = unixSeconds
+        self.kind = kind
+        self.text = String(text.prefix(200))
     }
 }
 
@@ -74,7 +76,8 @@ package struct ActivityTotals: Equatable, Codable, Sendable {
     /// Keeps the most expensive digests, and the latest marks of each kind. No time is lost.
     package mutating func trim(statementsMax: Int, marksMax: Int) {
         for (text, var activity) in sortedStatements.filter({ $0.key != Self.othersText }).dropFirst(statementsMax) {
-            (statements[text], activity.plan) = (nil, nil)
+            statements[text] = nil
+            activity.plan = nil
             statements[Self.othersText, default: DigestActivity()].add(activity)
         }
         let sorted: [ActivityMark] = marks.sorted { $0.unixSeconds < $1.unixSeconds }

@@ -113,9 +113,8 @@ struct GatewayAccounts {
         // Only a role's administrators may grant it, and the node is none of them.
         let copiesRoles: Bool = !isImporting && original.grants.contains { $0.kind == .role }
         if copiesRoles {
-            let (user, host): (String, String) = (
-                Quoting.stringLiteral(original.user), Quoting.stringLiteral(original.host)
-            )
+            let user: String = Quoting.stringLiteral(original.user)
+            let host: String = Quoting.stringLiteral(original.host)
             try target.run(
                 """
                 REPLACE INTO mysql.roles_mapping SELECT \(Quoting.stringLiteral(address)), User, Role, Admin_option \

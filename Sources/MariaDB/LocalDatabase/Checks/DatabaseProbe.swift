@@ -58,7 +58,8 @@ package import MariaDBConnector
     package func watchOnlyDisk() { restart(isUp: true, nil) }
 
     private func restart(isUp: Bool, _ target: DatabaseTarget?) {
-        (self.isUp, hasDatabase) = (isUp, target != nil)
+        self.isUp = isUp
+        hasDatabase = target != nil
         isPingAnswered = true
         healthCheck = DatabaseHealthCheck(silentAfterMs: healthCheck.responseTimeoutMs)
         connection.setTarget(target)

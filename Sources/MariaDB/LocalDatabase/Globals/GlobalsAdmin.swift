@@ -29,9 +29,10 @@ package import StatementGate
     ///   setting.
     package init(_ loop: EventLoop, _ target: DatabaseTarget, after former: GlobalsAdmin?) {
         if let former {
-            (valuesAtStart, stored, applied, refusals) = (
-                former.valuesAtStart, former.stored, former.applied, former.refusals
-            )
+            valuesAtStart = former.valuesAtStart
+            stored = former.stored
+            applied = former.applied
+            refusals = former.refusals
         }
         var target = target
         // In strict mode, the server refuses a value that it would otherwise cut down.

@@ -129,7 +129,8 @@ package import SchemaCatalog
         isReading = true
         let scopes: [(key: SchemaScope, value: Int)] =
             isUp ? shared.withIndex { $0.staleScopes }.sorted { $0.value < $1.value } : []
-        let (served, changeCount): ([Completion], Int) = (exchange(&waiters, with: []), changeCount)
+        let served: [Completion] = exchange(&waiters, with: [])
+        let changeCount: Int = changeCount
         read(scopes[...], error: nil) { [self] error in
             isReading = false
             failure = error?.lostConnection == true && !isUp ? nil : error

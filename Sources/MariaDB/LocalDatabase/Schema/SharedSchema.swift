@@ -107,7 +107,12 @@ package final class SharedSchema: Sendable {
     /// The handler is called at most once.
     func onNextRequest(_ handler: @escaping @Sendable () -> Void) { state.withLock { $0.requestReading = handler } }
     func setHasFailed(_ hasFailed: Bool) { state.withLock { $0.hasFailed = hasFailed } }
-    func forgetExpectedDDL() { update { ($0.expectedSequence, $0.seenSequence) = (0, 0) } }
+    func forgetExpectedDDL() {
+        update {
+            $0.expectedSequence = 0
+            $0.seenSequence = 0
+        }
+    }
     func withIndex<Value: Sendable>(_ body: (inout SchemaIndex) -> Value) -> Value { update { body(&$0.index) } }
 
     /// Returns whether that was awaited.

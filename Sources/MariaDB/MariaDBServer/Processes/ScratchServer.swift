@@ -35,7 +35,8 @@ package final class ScratchServer {
         variables: [String: String?] = [:]
     ) throws(MariaDBServerError) {
         let settings: [ServerSetting] = (try SeriesRecord.read(in: datadir)?.keptDefaults ?? []) + settings
-        (self.programs, self.datadir) = (programs, datadir)
+        self.programs = programs
+        self.datadir = datadir
         let directory: String = try Self.createDirectory(in: work)
         let hasRoomForSocket: Bool = work.utf8.count + Self.socketSuffixBytes <= ServerPaths.socketPathBytesMax
         let socketDirectory: String = hasRoomForSocket ? directory : try Self.createDirectory(in: "/tmp")

@@ -43,7 +43,8 @@ import Telemetry
         _ follower: ConfigurationFollower,
         _ leader: ConfigurationLeader
     ) {
-        (self.follower, self.leader) = (follower, leader)
+        self.follower = follower
+        self.leader = leader
         self.node = node
         self.database = database
         self.changes = changes

@@ -39,7 +39,9 @@ import Telemetry
     init(_ context: NodeContext, _ start: StartConfiguration, apply: @escaping (NodeSettings) -> Void) {
         self.context = context
         self.apply = apply
-        (resolver, wanted, trial) = (start.resolver, start.wanted, start.trial)
+        resolver = start.resolver
+        wanted = start.wanted
+        trial = start.trial
         entriesAtStart = start.configuration.entries
         context.clusterConfiguration = start.configuration
         summarize(reloadError: nil)
@@ -56,8 +58,10 @@ import Telemetry
         )
         comparison.reloadError = reloadError
         comparison.appliedOptions = Set(liveOptions.revisions.filter { appliedOptions[$0.key] == $0.value }.keys)
-        (comparison.globals, comparison.formerSQLMode) = (globals, formerSQLMode)
-        (report, summary) = (comparison.report, comparison.summary)
+        comparison.globals = globals
+        comparison.formerSQLMode = formerSQLMode
+        report = comparison.report
+        summary = comparison.summary
     }
 
     // MARK: The database
@@ -99,7 +103,8 @@ import Telemetry
 
     func databaseChanged(globals new: [StoredGlobals.Setting], appliedOptions applied: [String: Int]) {
         guard new != globals || applied != appliedOptions else { return }
-        (globals, appliedOptions) = (new, applied)
+        globals = new
+        appliedOptions = applied
         summarize(reloadError: report.reloadError)
     }
 
@@ -111,13 +116,13 @@ import Telemetry
         by author: String
     ) {
         guard old != new else { return }
-        let (before, after): ([String: String], [String: String]) = (old.displayValues, new.displayValues)
+        let before: [String: String] = old.displayValues
+        let after: [String: String] = new.displayValues
         let changes: [ClusterConfiguration.Change] = Set(names.map(DatabaseOption.plainName(of:))).sorted().compactMap {
             option in
             let key: String = ClusterKeys.optionPrefix + option
-            let (former, value): (String?, String?) = (
-                before[key] ?? configuration[key], after[key] ?? configuration[key]
-            )
+            let former: String? = before[key] ?? configuration[key]
+            let value: String? = after[key] ?? configuration[key]
             return former == value
                 ? nil
                 : ClusterConfiguration.Change(

@@ -35,7 +35,8 @@ import PeerTransport
     private var requestCount: Int = 0
 
     init(_ node: any NodeServices, relay: @escaping Relay) {
-        (self.node, self.relay) = (node, relay)
+        self.node = node
+        self.relay = relay
         node.context.isConfigurationOnQuorum = { [self] in
             followRole()
             return writer?.isOnQuorum(of: context.membership.memberSet) ?? true

@@ -23,7 +23,9 @@ struct SettingsComparison {
         var settings: [String: ConfigReport.Setting] = Dictionary(configured.map { ($0.key, $0) }) { $1 }
         for (key, value) in globals.displayValues {
             var setting: ConfigReport.Setting = ConfigReport.Setting(key, origin: SettingOrigin.setGlobal.rawValue)
-            (setting.value, setting.nextValue, setting.clusterValue) = (value, value, value)
+            setting.value = value
+            setting.nextValue = value
+            setting.clusterValue = value
             settings[key] = setting
         }
         if let formerSQLMode {
@@ -40,7 +42,8 @@ struct SettingsComparison {
 
     /// The settings as the configuration gives them, without those of `SET GLOBAL`.
     private var configured: [ConfigReport.Setting] {
-        var (now, next): ([String: String], [String: String]) = (running.displayValues, wanted.settings.displayValues)
+        var now: [String: String] = running.displayValues
+        var next: [String: String] = wanted.settings.displayValues
         for option in appliedOptions {
             now[ClusterKeys.optionPrefix + option] = next[ClusterKeys.optionPrefix + option]
         }
@@ -50,13 +53,16 @@ struct SettingsComparison {
         return Set(now.keys).union(next.keys).union(clusterKeys).sorted().map { key in
             let origin: SettingOrigin = wanted.loaded.origins[key] ?? .builtIn
             var setting: ConfigReport.Setting = ConfigReport.Setting(key, origin: origin.rawValue)
-            (setting.value, setting.nextValue) = (now[key], next[key])
+            setting.value = now[key]
+            setting.nextValue = next[key]
             setting.clusterValue = ClusterKeys.isFile(key) ? nil : cluster[key] ?? nil
             setting.provenValue = trial.proven[key]
             if let reason = wanted.refusals[key] {
-                (setting.state, setting.reason) = (.refused, reason)
+                setting.state = .refused
+                setting.reason = reason
             } else if now[key] != next[key], let failure, failure.keys.contains(key) {
-                (setting.state, setting.reason) = (.failed, failure.reason)
+                setting.state = .failed
+                setting.reason = failure.reason
             } else if now[key] != next[key] {
                 setting.state = .pending
             } else if origin.overridesCluster, setting.clusterValue ?? next[key] != next[key] {

@@ -80,7 +80,8 @@ import Slave
         switch node.roles.current {
         case .master(let master) where node.roles.isMaster: required.delaysCommits = master.commitGate.requiresSemiSync
         case .slave(let slave):
-            (required.delaysCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
+            required.delaysCommits = false
+            required.skipsRowErrors = slave.replica.skipsRowErrors
         case .master, .witness, .none: return nil
         }
         return required

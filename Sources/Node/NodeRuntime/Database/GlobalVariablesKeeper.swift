@@ -79,7 +79,10 @@ import StatementGate
         formerAdmin = isNewRun ? nil : admin ?? formerAdmin
         admin.take()?.close()
         admin = target.map { GlobalsAdmin(context.loop, $0, after: formerAdmin) }
-        (lastCheck, lastError, evaluatedOptions, recordedConfiguration) = (nil, nil, nil, nil)
+        lastCheck = nil
+        lastError = nil
+        evaluatedOptions = nil
+        recordedConfiguration = nil
         blockedAssignments = []
     }
 
@@ -278,7 +281,8 @@ import StatementGate
             return context.loop.run(on: Self.optionQueue, options.evaluate) { [self] values in
                 guard admin === self.admin else { return done(.failure(.closed)) }
                 // If mariadbd cannot say what the new options mean, they wait for a restart.
-                (admin.options, evaluatedOptions) = (values ?? admin.options, options)
+                admin.options = values ?? admin.options
+                evaluatedOptions = options
                 apply(admin, reset: reset, done)
             }
         }

@@ -208,7 +208,8 @@ import Telemetry
         }
         link.sentDescriptionCount = description.count
         guard heartbeat != link.sentHeartbeat || nowMs - link.sentAtMs >= intervalMs else { return }
-        (link.sentHeartbeat, link.sentAtMs) = (heartbeat, nowMs)
+        link.sentHeartbeat = heartbeat
+        link.sentAtMs = nowMs
         link.channel.send(.heartbeat(heartbeat))
     }
 

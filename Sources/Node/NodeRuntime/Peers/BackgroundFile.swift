@@ -19,7 +19,10 @@ import SystemIO
     private var writingSinceMs: Int?
 
     init(_ loop: EventLoop, path: String, log: NodeLog, failureMessage: String) {
-        (self.loop, self.path, self.log, self.failureMessage) = (loop, path, log, failureMessage)
+        self.loop = loop
+        self.path = path
+        self.log = log
+        self.failureMessage = failureMessage
     }
 
     var isStalled: Bool { writingSinceMs.map { EventLoop.nowMs() - $0 >= Self.stalledAfterMs } ?? false }

@@ -19,7 +19,10 @@ import Replication
     private let changes: MasterChanges
     private var preference: SitePreference = SitePreference()
 
-    init(_ node: any NodeServices, _ changes: MasterChanges) { (self.node, self.changes) = (node, changes) }
+    init(_ node: any NodeServices, _ changes: MasterChanges) {
+        self.node = node
+        self.changes = changes
+    }
 
     private var context: NodeContext { node.context }
 

@@ -151,7 +151,8 @@ package enum ForwardedRequest: Equatable, Sendable {
             sendsFiles: flags & 2 != 0,
             collation: reader.unreadBytes.isEmpty ? nil : reader.remainingText
         )
-        (options.ignoresSpace, options.isInteractive) = (flags & 4 != 0, flags & 8 != 0)
+        options.ignoresSpace = flags & 4 != 0
+        options.isInteractive = flags & 8 != 0
         return .loginOptions(options, isDriver: isDriver)
     }
 

@@ -132,9 +132,8 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
             standing.trouble = standing.trouble.map(word)
             return .standing(standing)
         case .heartbeat(var heartbeat):
-            (heartbeat.slot, heartbeat.electionTimeoutMs) = (
-                slot(heartbeat.slot), Int(UInt32(clamping: heartbeat.electionTimeoutMs))
-            )
+            heartbeat.slot = slot(heartbeat.slot)
+            heartbeat.electionTimeoutMs = Int(UInt32(clamping: heartbeat.electionTimeoutMs))
             return .heartbeat(heartbeat)
         case .members(let cluster, let addresses): return .members(cluster: word(cluster), addresses: addresses)
         case .features, .killed, .defaults, .kill, .renewedKey, .revoked: return self

@@ -507,7 +507,8 @@ package struct ForwardingMachine {
     /// The master has not begun this session, and may have closed the connection before the session took it.
     private mutating func replaceStaleConnection() -> [Action] {
         exchange.steps.removeAll { if case .identity = $0 { true } else { false } }
-        (exchange.isConnectionReused, exchange.sentAheadCount) = (false, 0)
+        exchange.isConnectionReused = false
+        exchange.sentAheadCount = 0
         connectionPhase = .connecting
         masterLevel = nil
         sendsIDWithCommit = false

@@ -114,7 +114,9 @@ struct ReplayProgress {
     mutating func recordSuccess(_ step: ForwardingStep) {
         switch step {
         case .greeting: isGreeted = true
-        case .options(let options, let isDriver): (self.options, self.isDriver) = (options, isDriver)
+        case .options(let options, let isDriver):
+            self.options = options
+            self.isDriver = isDriver
         case .autocommitOff: isAutocommitOff = true
         case .database(let name): database = name
         case .setting(_, let version): settingsVersion = version

@@ -18,7 +18,8 @@ final class ResultBuffer: ResultSink {
 
     func release(to client: any ReplySink) {
         let released: [Part] = parts
-        (parts, byteCount) = ([], 0)
+        parts = []
+        byteCount = 0
         for part in released { part(client) }
     }
 

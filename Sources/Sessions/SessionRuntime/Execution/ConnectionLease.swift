@@ -137,9 +137,8 @@ final class ConnectionLease {
     /// progress.
     func awaitQuorum(_ position: Position, done: @escaping (ReplyError?) -> Void) {
         guard environment.commitsWaitForQuorum, environment.appliedPosition.value < position else { return done(nil) }
-        let (timeoutMs, progress): (Int, Int) = (
-            environment.settings.replication.ackTimeoutMs, environment.appliedPosition.quorumProgress
-        )
+        let timeoutMs: Int = environment.settings.replication.ackTimeoutMs
+        let progress: Int = environment.appliedPosition.quorumProgress
         quorumWait = environment.appliedPosition.wait(for: position, milliseconds: timeoutMs, on: environment.loop) {
             [self] isHeld in
             quorumWait = nil

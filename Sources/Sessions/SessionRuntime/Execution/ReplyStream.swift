@@ -59,7 +59,8 @@ final class ReplyStream: ResultSink {
         connection: MariaDBConnection?,
         finished: @escaping (ReplyStream, End) -> Void
     ) {
-        (client, replies) = (statement.replies, statement.replies)
+        client = statement.replies
+        replies = statement.replies
         self.appliedPosition = applied
         self.onFinish = finished
         writtenBytesAtStart = statement.replies.writtenBytes

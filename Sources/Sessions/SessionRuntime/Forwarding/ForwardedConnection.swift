@@ -53,7 +53,9 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
 
     /// Call this only while no request is in flight.
     func endSession() {
-        (owner, onSendBufferDrained, isBetweenSessions) = (nil, nil, true)
+        owner = nil
+        onSendBufferDrained = nil
+        isBetweenSessions = true
         channel.resumeReading()
         send(.endSession)
     }

@@ -37,7 +37,8 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
     ) {
         self.channel = channel
         self.origin = origin
-        (host, remoteAddress) = (session.identity.host, session.identity.remoteAddress)
+        host = session.identity.host
+        remoteAddress = session.identity.remoteAddress
         self.service = service
         self.session = session
         self.replies = replies

@@ -22,7 +22,10 @@ final class MasterConnections {
         fileprivate var done: ((Outcome) -> Void)?
         fileprivate var dialer: Dialer?
 
-        init(to master: NodeAddress, done: @escaping (Outcome) -> Void) { (self.master, self.done) = (master, done) }
+        init(to master: NodeAddress, done: @escaping (Outcome) -> Void) {
+            self.master = master
+            self.done = done
+        }
     }
 
     static let idleMsMax: Int = 30_000
@@ -107,7 +110,8 @@ final class MasterConnections {
 
     private func dial(_ request: Request) {
         openingCount += 1
-        let (master, generation): (NodeAddress, Int) = (request.master, environment.conditions.masterGeneration)
+        let master: NodeAddress = request.master
+        let generation: Int = environment.conditions.masterGeneration
         // The link to the master keeps its address current.
         let dialer: Dialer = Dialer(
             environment.loop,

@@ -71,7 +71,8 @@ package import NodeCore
         let old = defaults
         loadDefaults { [self] error in
             if error == nil, !allowsNewParsing, case let kept = old.updated(by: defaults), kept != defaults {
-                (defaults, formerSQLMode) = (kept, kept.sqlMode)
+                defaults = kept
+                formerSQLMode = kept.sqlMode
             }
             done(defaults != old)
         }
@@ -82,7 +83,8 @@ package import NodeCore
         context.database.control.query(SessionDefaults.defaultsQuery) { [self] result in
             switch result {
             case .success(let found):
-                (defaults, formerSQLMode) = (SessionDefaults(found), nil)
+                defaults = SessionDefaults(found)
+                formerSQLMode = nil
                 done(nil)
             case .failure(let error): done(error)
             }

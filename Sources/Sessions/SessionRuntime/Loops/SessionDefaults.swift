@@ -46,7 +46,8 @@ struct SessionDefaults: Equatable {
                 $0 == LoginOptions.defaultWaitTimeoutS ? nil : Int($0) * 1000
             }
         }
-        (waitTimeoutMs, interactiveTimeoutMs) = (timeouts[0], timeouts[1])
+        waitTimeoutMs = timeouts[0]
+        interactiveTimeoutMs = timeouts[1]
         completionType = variables.removeValue(forKey: "completion_type") ?? "NO_CHAIN"
         variableDefaults = ServerVariableDefaults(variables.filter { !$0.key.hasPrefix(HandshakeCollations.prefix) })
         collations = HandshakeCollations(variables)
@@ -89,7 +90,10 @@ struct SessionDefaults: Equatable {
     /// statements were classified under the old mode, so it stays in effect until the database restarts.
     func updated(by new: SessionDefaults) -> SessionDefaults {
         var new = new
-        if new.lexicalMode != lexicalMode { (new.sqlMode, new.lexicalMode) = (sqlMode, lexicalMode) }
+        if new.lexicalMode != lexicalMode {
+            new.sqlMode = sqlMode
+            new.lexicalMode = lexicalMode
+        }
         return new
     }
 

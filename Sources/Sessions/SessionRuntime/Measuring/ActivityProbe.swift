@@ -62,7 +62,8 @@ final class ActivityProbe {
 
     /// Adds the plans that are known, and asks for one more, which the next sample gets.
     private func addPlans(to sample: inout ActivitySample) {
-        let (nowMs, slowMs): (Int, Int) = (EventLoop.nowMs(), environment.settings.log.planThresholdMs)
+        let nowMs: Int = EventLoop.nowMs()
+        let slowMs: Int = environment.settings.log.planThresholdMs
         plans = plans.filter { nowMs - $0.value.atMs < Self.planKeptMs }
         sample.plans = plans.mapValues(\.rows).filter { !$0.value.isEmpty }
         guard slowMs > 0,

@@ -70,16 +70,15 @@ package struct ActivitySample: Sendable {
         rows = []
         for session in sessions {
             var row: SessionActivity = session.activity
-            (row.statement, row.isDDL) = (
-                (session.running ?? session.held.last)?.digestText(), session.running?.group == .definition
-            )
+            row.statement = (session.running ?? session.held.last)?.digestText()
+            row.isDDL = session.running?.group == .definition
             if row.cause == .running, let thread = threadsByID[row.connection], thread.isRunning,
                 thread.elapsedMs >= delayMs
             {
                 row.cause = Self.cause(of: thread, isQuorumAwaited: isQuorumAwaited)
-                (row.blocker, row.isBlockerGuessed, row.progressPercent) = (
-                    thread.blocker, thread.isBlockerGuessed, thread.progressPercent
-                )
+                row.blocker = thread.blocker
+                row.isBlockerGuessed = thread.isBlockerGuessed
+                row.progressPercent = thread.progressPercent
                 if row.cause == .running, session.running?.isExplainable == true {
                     explainable.append((row, thread.queryID))
                 }
@@ -107,9 +106,9 @@ package struct ActivitySample: Sendable {
         var row: SessionActivity = SessionActivity()
         row.connection = id
         guard let thread else { return row }
-        (row.user, row.elapsedMs, row.progressPercent) = (
-            thread.replicatedSQL == nil ? thread.user : "replication", thread.elapsedMs, thread.progressPercent
-        )
+        row.user = thread.replicatedSQL == nil ? thread.user : "replication"
+        row.elapsedMs = thread.elapsedMs
+        row.progressPercent = thread.progressPercent
         row.cause = thread.isRunning ? cause(of: thread, isQuorumAwaited: false) : nil
         // The session's mode of quoting is not known, so the text ends before any value.
         row.statement = thread.replicatedSQL.map {

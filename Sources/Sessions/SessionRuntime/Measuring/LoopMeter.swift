@@ -51,7 +51,8 @@ package final class LoopMeter: Sendable {
     package func takeRecent() -> ActivityTotals {
         let recent: Recent = lockedRecent.withLock { exchange(&$0, with: Recent()) }
         var totals: ActivityTotals = ActivityTotals()
-        (totals.statements, totals.marks) = (recent.digests.activity, recent.marks)
+        totals.statements = recent.digests.activity
+        totals.marks = recent.marks
         return totals
     }
 

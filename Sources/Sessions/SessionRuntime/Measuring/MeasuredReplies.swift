@@ -130,7 +130,11 @@ final class MeasuredReplies: ReplySink {
 
     /// Ends the summary. It has nothing but a held error if none was begun.
     func takeSummary() -> ReplySummary {
-        defer { (isSummarizing, checksOnlyForNull, holdsRollbacks) = (false, false, false) }
+        defer {
+            isSummarizing = false
+            checksOnlyForNull = false
+            holdsRollbacks = false
+        }
         var taken: ReplySummary = isSummarizing ? summary : ReplySummary()
         taken.heldError = heldError.take()
         return taken

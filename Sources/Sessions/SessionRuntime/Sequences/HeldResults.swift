@@ -34,13 +34,17 @@ final class HeldResults: ReplySink {
         replicate: @escaping Replication,
         onFailure: @escaping (String) -> Void
     ) {
-        (self.client, self.loop, self.lease) = (client, loop, lease)
-        (self.replicate, self.onFailure) = (replicate, onFailure)
+        self.client = client
+        self.loop = loop
+        self.lease = lease
+        self.replicate = replicate
+        self.onFailure = onFailure
     }
 
     /// Stops sending batches. The caller then replicates the marks itself.
     func statementEnded() {
-        (replicate, onFailure) = (nil, nil)
+        replicate = nil
+        onFailure = nil
         loop.cancel(batchTimer.take())
     }
 

@@ -22,7 +22,10 @@ import SchemaCatalog
         var done: Completion?
         var timer: TimerID?
 
-        init(_ use: SequenceUse, _ done: @escaping Completion) { (self.use, self.done) = (use, done) }
+        init(_ use: SequenceUse, _ done: @escaping Completion) {
+            self.use = use
+            self.done = done
+        }
     }
 
     /// ER_LOCK_WAIT_TIMEOUT
@@ -96,7 +99,8 @@ import SchemaCatalog
     private func prepare(_ round: [Waiter]) {
         guard let marks else {
             return query(SequenceMarks.selectSQL, round) { [self] rows in
-                (self.marks, hasTable) = (SequenceMarks.marks(rows ?? []), rows != nil)
+                self.marks = SequenceMarks.marks(rows ?? [])
+                hasTable = rows != nil
                 prepare(round)
             }
         }
@@ -123,7 +127,8 @@ import SchemaCatalog
                 [self] result in
                 isStoring = false
                 if case .failure(let error) = result { return fail(round, error) }
-                (self.marks, hasTable) = (new, hasTable || !writes.isEmpty)
+                self.marks = new
+                hasTable = hasTable || !writes.isEmpty
                 for (waiter, sequences) in zip(round, used) {
                     let unread: [ObjectName] = sequences.filter {
                         locked.contains($0) && waiter.use.lockedStates[$0] == nil
@@ -151,7 +156,8 @@ import SchemaCatalog
     ) {
         guard let sequence = sequences.first else { return done(marks, locked) }
         connection.query(SequenceMarks.stateSQL(sequence)) { [self] result in
-            var (marks, locked): ([ObjectName: SequenceMark], Set<ObjectName>) = (marks, locked)
+            var marks: [ObjectName: SequenceMark] = marks
+            var locked: Set<ObjectName> = locked
             switch result {
             case .success(let found): marks[sequence] = found.rows.first.flatMap(SequenceState.init)?.mark
             case .failure(let error) where error.isMissingSequence: marks[sequence] = nil

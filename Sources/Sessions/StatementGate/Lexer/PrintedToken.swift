@@ -4,7 +4,8 @@
 /// A comment counts as tokens, because a server prints clauses in comments.
 package func endOfPrintedToken(at start: Int, in bytes: [UInt8]) -> Int {
     bytes.withUnsafeBytes { text in
-        var (lexer, token): (Lexer, Token) = (Lexer(text, mode: .standard, assumedVersion: nil), Token())
+        var lexer: Lexer = Lexer(text, mode: .standard, assumedVersion: nil)
+        var token: Token = Token()
         lexer.position = start
         switch text[start] {
         case UInt8(ascii: "'"): try? lexer.readString(text[start], into: &token)

@@ -34,7 +34,8 @@ package struct PlainInsert {
         database = target.database
         table = target.table
         calledNames = Set(calls.map { tokens.elements[$0].content })
-        (self.tokens, self.rest) = (tokens, rest)
+        self.tokens = tokens
+        self.rest = rest
     }
 
     /// Returns false if the text shows that every row generates the column's value, or that none does. An explicit

@@ -130,7 +130,8 @@ package final class JournalFiles: @unchecked Sendable {
             try syncNewest()
         } else {
             // The database's position determines where the journal restarts.
-            (format, writerSeries) = (nil, nil)
+            format = nil
+            writerSeries = nil
             isNew = true
             writeOffset = 0
             lastTransactionEnd = 0
@@ -367,7 +368,8 @@ package final class JournalFiles: @unchecked Sendable {
         try JournalStart.write(directory, Array(known.gtidState.suffix(Self.headerWritersMax)))
         try withEndResetOnError { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
-        (format, writerSeries) = (nil, nil)
+        format = nil
+        writerSeries = nil
         writeOffset = 0
         lastTransactionEnd = 0
         durableSize = 0

@@ -83,7 +83,8 @@ import SystemIO
     private var mayReadAhead = true
     /// The last transaction that the database sent, and has therefore synced, and the last such position reported to
     /// the consumer.
-    private var (syncedPosition, reportedSyncedPosition) = (Position.start, Position.start)
+    private var syncedPosition: Position = .start
+    private var reportedSyncedPosition: Position = .start
     /// The database has sent everything up to here.
     package var lastSent: Position { max(syncedPosition, streamStart) }
     package private(set) var formatDescriptionFrame: [UInt8] = []

@@ -78,7 +78,8 @@ import Testing
             socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends)
                 == 0
         )
-        let (link, slave) = (Link(context, fanout, ends[0], number: number), Slave(context.loop, ends[1]))
+        let link = Link(context, fanout, ends[0], number: number)
+        let slave = Slave(context.loop, ends[1])
         slave.link = link
         return (link, slave)
     }
@@ -89,9 +90,8 @@ import Testing
             let made = try await TestContext.make([1, 2, 3], on: server) { $0.replication.sendBufferBytes = 64 << 10 }
             let fanout = try await onLoop { BinlogFanout(made.context, RoleScope($0)) }
             let (fast, slow) = try await onLoop { _ in
-                let (fast, slow) = (
-                    try connect(made.context, fanout, number: 2), try connect(made.context, fanout, number: 3)
-                )
+                let fast = try connect(made.context, fanout, number: 2)
+                let slow = try connect(made.context, fanout, number: 3)
                 try fast.0.begin()
                 try slow.0.begin()
                 try fast.1.begin()

@@ -9,7 +9,9 @@ struct RoleScopeTests {
 
     @Test func `a role that has ended gets no callback, and its timers do not keep it alive`() async throws {
         let result: [Int] = try await answer("the role is released") { loop, done in
-            let (scope, role, observer) = (RoleScope(loop), Role(), Observer())
+            let scope = RoleScope(loop)
+            let role = Role()
+            let observer = Observer()
             observer.role = role
             let reply = scope.callback(role) { (role, count: Int) in role.calls += count }
             scope.after(milliseconds: 60_000) { role.calls += 100 }
@@ -25,7 +27,8 @@ struct RoleScopeTests {
 
     @Test func `a cancelled timer does not fire, and the others do`() async throws {
         let calls: Int = try await answer("the last timer fires") { loop, done in
-            let (scope, role) = (RoleScope(loop), Role())
+            let scope = RoleScope(loop)
+            let role = Role()
             let first = scope.after(milliseconds: 0) { role.calls += 1 }
             scope.after(milliseconds: 0) { role.calls += 10 }
             scope.cancel(first)

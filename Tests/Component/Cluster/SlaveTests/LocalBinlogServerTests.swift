@@ -78,7 +78,8 @@ struct LocalBinlogServerTests {
         }
 
         func expectEqual(at location: SourceLocation = #_sourceLocation) async throws {
-            let (here, there) = (try await checksums(master), try await checksums(replica))
+            let here = try await checksums(master)
+            let there = try await checksums(replica)
             #expect(here == there && here.allSatisfy { $0[1] != nil }, sourceLocation: location)
         }
 

@@ -54,7 +54,8 @@ import Testing
         try await withServer(extra: [.init(name: "lower-case-table-names", value: lowerCaseNames)]) { server in
             try await server.sql("CREATE DATABASE a; CREATE DATABASE `b-é`; CREATE SEQUENCE a.s")
             let reader = try await server.readSchema()
-            var (dice, seen): (UInt64, Set<String>) = (1, [])
+            var dice: UInt64 = 1
+            var seen: Set<String> = []
             for _ in 0..<25 {
                 try await server.sql("RESET MASTER")
                 let statements = (0..<12).map { _ in "SET NAMES utf8mb4; USE a; " + statement(&dice) }

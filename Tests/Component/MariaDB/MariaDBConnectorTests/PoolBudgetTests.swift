@@ -24,7 +24,8 @@ import Testing
 
     @Test func `what one pool gives back another one's callers get`() async throws {
         let pools = try await pools(2)
-        let (first, second) = (PoolCallers(), PoolCallers())
+        let first = PoolCallers()
+        let second = PoolCallers()
         try await onLoop { _ in for name in ["a", "b"] { first.ask(pools[0], name) } }
         try await until("both") { first.connections.count == 2 }
         try await onLoop { _ in second.ask(pools[1], "waits") }
@@ -44,7 +45,8 @@ import Testing
         async throws
     {
         let pools = try await pools(connectionsMax)
-        let (busy, other) = (PoolCallers(), PoolCallers())
+        let busy = PoolCallers()
+        let other = PoolCallers()
         try await onLoop { _ in for number in 0..<200 { busy.ask(pools[0], "\(number)") } }
         try await until("as many as there are") { busy.connections.count == connectionsMax }
         try await onLoop { _ in other.ask(pools[1], "waits") }

@@ -177,7 +177,8 @@ import Testing
 
     @Test(arguments: ["KILL CONNECTION_ID()", "KILL QUERY CONNECTION_ID()"])
     func `a login whose check is killed does not count as refused`(kill: String) async throws {
-        let (pool, proofs) = (pool, Proofs())
+        let pool = pool
+        let proofs = Proofs()
         try await onLoop { _ in proofs.ask(pool, TestServer.reader, kill) }
         try await until("an answer") { proofs.problems.count == 1 }
         let problem = proofs.problems[0]
@@ -216,7 +217,8 @@ import Testing
         let directory = try TestDirectory()
         defer { directory.remove() }
         let path = directory.path + "/nobody.sock"
-        let (pool, proofs) = (pool, Proofs())
+        let pool = pool
+        let proofs = Proofs()
         let callers = PoolCallers()
         try await onLoop { _ in for name in ["a", "b"] { callers.ask(pool, name) } }
         try await until("a full pool") { callers.connections.count == 2 }

@@ -135,7 +135,8 @@ struct SnapshotTests {
     @Test func `a copy of a running server is a server's data directory with the same rows, and knows its position`()
         async throws
     {
-        let (lab, other) = (try Lab(), try Lab())
+        let lab = try Lab()
+        let other = try Lab()
         let (watched, running) = try await filled(lab)
         let passage = Passage.begin(from: source(running, lab), to: other.directory)
         let position = try await passage.end().get()
@@ -160,7 +161,8 @@ struct SnapshotTests {
     }
 
     @Test func `a stream that is not what was sent is thrown away`() async throws {
-        let (lab, other) = (try Lab(), try Lab())
+        let lab = try Lab()
+        let other = try Lab()
         let (watched, running) = try await filled(lab)
         let passage = Passage.begin(from: source(running, lab), to: other.directory) {
             SnapshotSummary(bytes: $0.bytes, digest: $0.digest.map { $0 ^ 1 }, position: $0.position)
@@ -176,7 +178,8 @@ struct SnapshotTests {
 
     @Test func `who does not take the stream holds the program up, and a stop ends it and leaves nothing`() async throws
     {
-        let (lab, other) = (try Lab(), try Lab())
+        let lab = try Lab()
+        let other = try Lab()
         let (watched, running) = try await filled(lab)
         let bytes = Mutex(0)
         let source = SnapshotSource(source(running, lab), digest: Checksum()) { event in
@@ -213,7 +216,8 @@ struct SnapshotTests {
     }
 
     @Test func `a login that the server refuses is told in the program's words`() async throws {
-        let (lab, other) = (try Lab(), try Lab())
+        let lab = try Lab()
+        let other = try Lab()
         let (watched, running) = try await filled(lab)
         var wrong = source(running, lab)
         wrong.login.password = "wrong"

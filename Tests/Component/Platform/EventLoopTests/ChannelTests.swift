@@ -70,7 +70,9 @@ struct ChannelTests {
     {
         var ends: [Int32] = [0, 0]
         try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends) == 0)
-        let (own, peer, bufferBytes) = (ends[0], ends[1], 128 << 10)
+        let own = ends[0]
+        let peer = ends[1]
+        let bufferBytes = 128 << 10
         defer { close(peer) }
         var timeout = timeval(tv_sec: 5, tv_usec: 0)
         for option in [SO_RCVTIMEO, SO_SNDTIMEO] {

@@ -41,7 +41,8 @@ struct HandshakeTests {
     @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`()
         async throws
     {
-        let (wire, slow) = (try await Wire.open(), Slow())
+        let wire = try await Wire.open()
+        let slow = Slow()
         try await onLoop { _ in wire.channel.acceptTLS(by: slow, [1]) }
         #expect(await offThread { slow.began.wait(timeout: .now() + 10) == .success })
         await wire.send([2])

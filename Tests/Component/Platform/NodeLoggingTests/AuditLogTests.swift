@@ -59,7 +59,8 @@ import Testing
                 if number % 100 == 0 { log.flush() }
             }
             log.flush()
-            let (new, old) = (try text("audit.log"), try text("audit.log.old"))
+            let new = try text("audit.log")
+            let old = try text("audit.log.old")
             #expect(new.utf8.count <= 5000 && old.utf8.count <= 5000 && old.utf8.count > 4000)
             #expect(new.contains("event 499") && !old.contains("event 0\""))
             #expect(log.recentEvents.count == 100 && log.recentEvents.first?.name == "event 400")

@@ -14,7 +14,8 @@ import Testing
             signal(SIGPIPE, SIG_IGN)
             var ends: [Int32] = [-1, -1]
             try #require(pipe(&ends) == 0)
-            (read, write) = (ends[0], ends[1])
+            read = ends[0]
+            write = ends[1]
             // F_SETPIPE_SZ: one page.
             _ = fcntl(write, 1031, 4096)
             _ = fcntl(read, F_SETFL, O_NONBLOCK)

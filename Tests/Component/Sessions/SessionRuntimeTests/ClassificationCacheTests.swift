@@ -21,7 +21,8 @@ import Testing
     }
 
     @Test func `EXECUTE does what the session has prepared`() throws {
-        var (texts, prepared) = (ClassificationCache(), PreparedStatements())
+        var texts = ClassificationCache()
+        var prepared = PreparedStatements()
         func read(_ sql: String) throws -> Classification {
             try texts.classification(Array(sql.utf8), mode: .standard, prepared: prepared).get()
         }

@@ -143,7 +143,10 @@ import TextProtocol
             // It becomes master itself.
             let target = server.target()
             try await onLoop { _ in
-                node.change { ($0.statementRole, $0.roleChangeCount) = (.master, 1) }
+                node.change {
+                    $0.statementRole = .master
+                    $0.roleChangeCount = 1
+                }
                 node.service.use(
                     ClientDatabase(
                         target: target,
@@ -170,7 +173,10 @@ import TextProtocol
             node.change { $0.delaysWrites = true }
             #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").code == "NOT-READY")
             #expect(try await ask(client, "SELECT COUNT(*) FROM test.held").rows == [["0"]], "reads go on")
-            node.change { ($0.delaysWrites, $0.writeRefusal) = (false, ReplyError(.noQuorum, "too few")) }
+            node.change {
+                $0.delaysWrites = false
+                $0.writeRefusal = ReplyError(.noQuorum, "too few")
+            }
             #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").code == "NO-QUORUM")
             node.change { $0.writeRefusal = nil }
             #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").end.affectedRows == 1)

@@ -77,9 +77,10 @@ import TextProtocol
         self.loop = loop
         self.schema = schema
         facts = NodeFacts(settings, id: .unassigned, uuid: "0123456789", address: "127.0.0.1:1")
-        (facts.statementRole, facts.reportedRole, facts.hasServedClients, facts.isDatabaseUp) = (
-            role, role == .master ? .master : .slave, true, true
-        )
+        facts.statementRole = role
+        facts.reportedRole = role == .master ? .master : .slave
+        facts.hasServedClients = true
+        facts.isDatabaseUp = true
         common = SharedClientState(
             AppliedPosition(),
             connectionsMax: settings.pool.connectionsMax,

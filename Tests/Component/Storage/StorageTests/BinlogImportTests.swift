@@ -265,7 +265,9 @@ struct BinlogImportTests {
     @Test func `the loop's side tells what it became`() async throws {
         write(1, after: [], [checkpoint(1)] + bytes(0..<8))
         list("./binlog.000001")
-        let (directory, database, made) = (directory, database, made)
+        let directory = directory
+        let database = database
+        let made = made
         let opened: Result<Journal, JournalProblem> = try await answer { loop, done in
             Journal.open(loop, directory: directory, segmentBytes: 320) { done($0) }
         }

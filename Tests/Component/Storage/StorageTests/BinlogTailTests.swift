@@ -79,7 +79,8 @@ struct BinlogTailTests {
 
     @Test func `a transaction is there once it is written to its end, and the file's growing says so`() async throws {
         try await withTail { reader, _, file in
-            let (one, two) = (try group(1), try group(2))
+            let one = try group(1)
+            let two = try group(2)
             try await onLoop { _ in reader.sent("binlog.000001", Self.head, isAll: true) }
             file.append(one.prefix(one.count / 2))
             try await until("the half was seen") { reader.wakes > 0 }
@@ -92,7 +93,9 @@ struct BinlogTailTests {
 
     @Test func `it goes on where the database is, in the next file too`() async throws {
         try await withTail { reader, directory, file in
-            let (one, two, three) = (try group(1), try group(2), try group(3))
+            let one = try group(1)
+            let two = try group(2)
+            let three = try group(3)
             file.append(one + two)
             // Behind the first, which came from the database.
             try await onLoop { _ in

@@ -225,7 +225,9 @@ struct JournalCutTests {
             Journal.open(loop, directory: directory, segmentBytes: 320) { done($0) }
         }
         let journal = try opened.get()
-        let (format, made, saved) = (format, made, saved)
+        let format = format
+        let made = made
+        let saved = saved
         #expect(await journal.isEmptyAndNew)
         let position = at(4)
         let result: Result<JournalCut, JournalProblem> = try await answer { _, done in
@@ -257,7 +259,8 @@ struct JournalCutTests {
             Journal.open(loop, directory: directory, segmentBytes: 320) { done($0) }
         }
         let journal = try opened.get()
-        let (position, history) = (at(6), history(6))
+        let position = at(6)
+        let history = history(6)
         let problem: JournalProblem? = try await answer { _, done in
             journal.startOver(after: position, history: history) { done($0) }
         }

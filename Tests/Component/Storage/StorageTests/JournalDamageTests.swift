@@ -151,7 +151,8 @@ struct JournalDamageTests {
         throws
     {
         try filled(segmentBytes: Self.oneEach)
-        let (first, second) = (File.read(path(one)), File.read(path(other)))
+        let first = File.read(path(one))
+        let second = File.read(path(other))
         File.write(second, to: path(one))
         File.write(first, to: path(other))
         let files = try open(segmentBytes: Self.oneEach)

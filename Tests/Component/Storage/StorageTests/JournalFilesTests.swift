@@ -156,7 +156,8 @@ struct JournalFilesTests {
 
     @Test func `a transaction that comes in pieces counts once it is whole`() throws {
         let files = try filled(1)
-        let (second, third) = (recording.transactions[1], recording.transactions[2])
+        let second = recording.transactions[1]
+        let third = recording.transactions[2]
         #expect(files.perform([.append(Array(second.bytes[..<70]), through: nil, wholeBytes: 0)]) == nil)
         #expect(files.index.lastPosition == gtid(1))
         let rest = Array(second.bytes[70...])

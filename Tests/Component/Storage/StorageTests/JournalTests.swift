@@ -119,7 +119,8 @@ struct JournalTests {
     /// A journal that waits for transactions and has had some, on a disk that was fast.
     private func awaited(_ transactions: ArraySlice<Recording.Transaction>) async throws -> Journal {
         let journal = try await open(segmentBytes: 1 << 20)
-        let (recording, last) = (recording, Position(transactions.last?.gtid))
+        let recording = recording
+        let last = Position(transactions.last?.gtid)
         try await onLoop { _ in
             journal.syncsEveryBatch = true
             journal.add(.format(recording.format))

@@ -17,8 +17,11 @@ import Testing
                 positions.append(try await server.position())
             }
             let made = try await TestContext.make([1], on: server)
-            let (log, applied, all) = (made.context.replicationLog, made.context.appliedPosition, positions)
-            let (delivered, failure) = (Held<[Position]>([]), Held<String?>(nil))
+            let log = made.context.replicationLog
+            let applied = made.context.appliedPosition
+            let all = positions
+            let delivered = Held<[Position]>([])
+            let failure = Held<String?>(nil)
             applied.recordPolledPosition(to: all[1])
             let reader = try await onLoop { _ in
                 log.committedTransactions(after: all[0], readerID: 900) { gtid, _, isLast in
@@ -55,7 +58,9 @@ import Testing
             try await server.sql("SET GLOBAL net_write_timeout = 1")
             let end = try await server.position()
             let made = try await TestContext.make([1], on: server)
-            let (log, events, failure) = (made.context.replicationLog, Held(0), Held<String?>(nil))
+            let log = made.context.replicationLog
+            let events = Held(0)
+            let failure = Held<String?>(nil)
             made.context.appliedPosition.recordPolledPosition(to: end)
             let reader = try await onLoop { _ in
                 log.committedTransactions(after: start, readerID: 900) { _, _, _ in
@@ -79,7 +84,9 @@ import Testing
 
     @Test func `the lowest pin counts until it is released`() async throws {
         let made = try await TestContext.make([1])
-        let (log, low, high) = (made.context.replicationLog, Position(GTID("0-1-5")), Position(GTID("0-1-9")))
+        let log = made.context.replicationLog
+        let low = Position(GTID("0-1-5"))
+        let high = Position(GTID("0-1-9"))
         log.beginRetention { high }
         let pin = log.retainLog { low }
         #expect(log.lowestPinnedPosition == low)

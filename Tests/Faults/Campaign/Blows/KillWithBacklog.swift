@@ -10,7 +10,10 @@ struct KillWithBacklog: Blow {
     private var readers: [Client] = []
 
     init(_ cause: Cause, victim: NodeProcess, master: NodeProcess, slaves: [NodeProcess]) {
-        (self.cause, self.victim, self.master, self.slaves) = (cause, victim, master, slaves)
+        self.cause = cause
+        self.victim = victim
+        self.master = master
+        self.slaves = slaves
     }
 
     mutating func prepare() throws(Failure) {

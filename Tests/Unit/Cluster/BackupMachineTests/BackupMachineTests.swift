@@ -197,7 +197,9 @@ struct BackupMachineTests {
     }
 
     @Test func `health reports an archive that does not advance, on the master and on a slave`() {
-        var (master, silent, slave) = (Node.archiving(), Node(), Node())
+        var master = Node.archiving()
+        var silent = Node()
+        var slave = Node()
         master.tick(after: 30)
         #expect(master.health == nil)
         master.tick(after: 1)

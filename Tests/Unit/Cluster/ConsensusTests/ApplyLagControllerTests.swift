@@ -26,7 +26,8 @@ struct ApplyLagControllerTests {
     }
 
     @Test func `a sudden burst does not throttle a slave that keeps up`() {
-        var (controller, log) = (ApplyLagController(), [UInt64](repeating: 0, count: 2))
+        var controller = ApplyLagController()
+        var log = [UInt64](repeating: 0, count: 2)
         for tick in 0..<100 {
             log.append(log[log.count - 1] + (tick < 50 ? 1 : 500))
             controller.update(

@@ -57,7 +57,8 @@ struct ConfigurationWriterTests {
         var (writer, _) = checked([.accepts, .accepts, .abstains])
         let sent = writer.storeEnded(succeeded: true, view)
         #expect(sent == [.send(node(2), writer.document)] && !writer.isOnQuorum(of: memberSet([1, 2, 3])))
-        var (late, deposed) = (writer, writer)
+        var late = writer
+        var deposed = writer
         #expect(
             late.advance(.init(memberSet([1, 2, 3]), nowMs: ConfigurationWriter.timeoutMs)).first
                 == .answer(proposal: 1, .unknown)

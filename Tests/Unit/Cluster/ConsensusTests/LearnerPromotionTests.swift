@@ -59,7 +59,8 @@ import Testing
         copies: Int,
         stored: [UInt64]
     ) throws {
-        var (changes, quorum) = (changes(count), tracker(1...count - 1, copies: copies, stored: stored))
+        var changes = changes(count)
+        var quorum = tracker(1...count - 1, copies: copies, stored: stored)
         let voters = Set((1...count).map(node))
         #expect(try changes.promote(node(count), view(quorum)) == [.requireCopies(voters: voters, copies: copies + 1)])
         _ = quorum.configure(voters: voters, copies: copies + 1)

@@ -93,7 +93,8 @@ import Testing
     }
 
     @Test func `no list crosses the split`() {
-        let (old, forced) = (MemberList(memberSet([1, 2, 3], 9)), SplitSide(own: node(3), list: list, undone: nil))
+        let old = MemberList(memberSet([1, 2, 3], 9))
+        let forced = SplitSide(own: node(3), list: list, undone: nil)
         #expect(forced.excludes(node(1)) && !forced.mayInstall(old, isFromMaster: false))
         #expect(!SplitSide(own: node(1), list: old, undone: nil).mayInstall(list, isFromMaster: false))
         #expect(SplitSide(own: node(3), list: list, undone: split.id).mayInstall(old, isFromMaster: false))

@@ -93,8 +93,10 @@ import Testing
         sinceMs: Int,
         isFollowed: Bool
     ) {
-        var (forced, excluded) = (standing(1, forcedAt: 100), standing(0))
-        (forced.mayGiveWay, excluded.servesSinceUnixMs) = (mayGiveWay, sinceMs)
+        var forced = standing(1, forcedAt: 100)
+        var excluded = standing(0)
+        forced.mayGiveWay = mayGiveWay
+        excluded.servesSinceUnixMs = sinceMs
         var locator = MasterLocator()
         locator.received(beat(2, isMaster: true), excluded, from: nodes[0])
         locator.received(beat(2, isMaster: true), forced, from: nodes[1])
@@ -143,7 +145,9 @@ import Testing
 
     @Test func `every message survives its encoding`() {
         var troubled = standing(1)
-        (troubled.mayGiveWay, troubled.servesSinceUnixMs, troubled.trouble) = (true, 7, "disk-stalled")
+        troubled.mayGiveWay = true
+        troubled.servesSinceUnixMs = 7
+        troubled.trouble = "disk-stalled"
         let messages: [GatewayMessage] = [
             .standing(troubled),
             .report(GatewayMessage.Report(instance: "ab", name: "app1", version: "0.3.0", slot: nil, clientCount: 3)),

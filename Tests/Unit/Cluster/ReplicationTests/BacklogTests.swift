@@ -6,7 +6,8 @@ import Testing
     private func at(_ sequence: Int) -> Position { Position(GTID("0-1-\(sequence)")) }
 
     @Test func `a large transaction behind many small ones counts by its own size`() {
-        var (backlog, index) = (Backlog(), JournalIndex.empty)
+        var backlog = Backlog()
+        var index = JournalIndex.empty
         #expect(
             backlog.estimateBytes(from: at(1), to: at(1)) == 0 && backlog.estimateBytes(from: at(1), to: at(2)) == nil
         )

@@ -54,7 +54,8 @@ private struct Written {
     func `events come through in any pieces, and a transaction counts once its last byte is here`(step: Int) throws {
         let first = try transaction(1, rows: 20_000)
         let all = first + (try transaction(2, rows: 300)) + (try transaction(3, rows: 70_000))
-        var (intake, written) = (EventStreamParser(sum), Written())
+        var intake = EventStreamParser(sum)
+        var written = Written()
         var at = 0
         while at < all.count {
             let end = min(all.count, at + step * step * step * 7)
@@ -69,9 +70,11 @@ private struct Written {
     }
 
     @Test func `an event that broke off is forgotten with its transaction, and comes again`() throws {
-        let (first, second) = (try transaction(1, rows: 300), try transaction(2, rows: 50_000))
+        let first = try transaction(1, rows: 300)
+        let second = try transaction(2, rows: 50_000)
         for cut in [10, 60, 5000, 40_000] {
-            var (intake, written) = (EventStreamParser(sum), Written())
+            var intake = EventStreamParser(sum)
+            var written = Written()
             for bytes in [first + second[..<cut], second] {
                 var actions: [ReceiverMachine.Action] = []
                 try intake.consume(bytes, isMore: false, &actions)
@@ -84,7 +87,8 @@ private struct Written {
     @Test func `a large event whose checksum is wrong ends the link, and its transaction never counts`() throws {
         var damaged = try transaction(1, rows: 50_000)
         damaged[30_000] ^= 1
-        var (intake, actions) = (EventStreamParser(sum), [ReceiverMachine.Action]())
+        var intake = EventStreamParser(sum)
+        var actions = [ReceiverMachine.Action]()
         try intake.consume(Array(damaged[..<20_000]), isMore: false, &actions)
         #expect(throws: LinkRefusal.self) { try intake.consume(Array(damaged[20_000...]), isMore: true, &actions) }
         #expect(!actions.contains { if case .append(_, .some, _) = $0 { true } else { false } })
@@ -99,7 +103,9 @@ private struct Written {
             var events = EventsFrameBuilder()
             let bytes = (0..<9000).map { UInt8(truncatingIfNeeded: $0) }
             bytes.withUnsafeBytes { events.append($0, isMore: isMore) }
-            var (waiting, wire, reader) = (PendingEventsFrame(events.finishFrame()), [UInt8](), FrameReader())
+            var waiting = PendingEventsFrame(events.finishFrame())
+            var wire = [UInt8]()
+            var reader = FrameReader()
             while !waiting.isFullySent {
                 waiting.appendNextFrame(waiting.nextFrameBytes(upTo: pieceBytes), into: &wire)
             }
@@ -122,7 +128,8 @@ private struct Written {
             news.commitLimit = .upTo(Position(gtid(sequence)))
             news.memberListText = "list \(sequence)"
         }
-        let (told, rest) = (news.takeFrames(), news.takeFrames())
+        let told = news.takeFrames()
+        let rest = news.takeFrames()
         #expect(told == [.members("list 1000"), .committed(.upTo(Position(gtid(1000))))] && rest.isEmpty)
     }
 }

@@ -80,7 +80,8 @@ private struct SlowLink {
     @Test func `a slave can't have taken more than was sent`() {
         var window = FlowControlWindow(goalMs: 200, bytesMax: 4 << 20)
         window.sent(100, nowMs: 0)
-        let (more, all) = (window.taken(upTo: 101, nowMs: 1), window.taken(upTo: 100, nowMs: 1))
+        let more = window.taken(upTo: 101, nowMs: 1)
+        let all = window.taken(upTo: 100, nowMs: 1)
         #expect(!more && all)
     }
 }

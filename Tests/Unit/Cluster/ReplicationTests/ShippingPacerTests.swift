@@ -21,7 +21,8 @@ struct ShippingPacerTests {
     }
 
     @Test func `the slave that acknowledges first is never spare`() throws {
-        let (first, second) = (try #require(NodeID(rawValue: 2)), try #require(NodeID(rawValue: 3)))
+        let first = try #require(NodeID(rawValue: 2))
+        let second = try #require(NodeID(rawValue: 3))
         var pacer = ShippingPacer()
         #expect(!pacer.isSpare(first, needing: 1))
         pacer.recordAck(by: first, to: position(5))

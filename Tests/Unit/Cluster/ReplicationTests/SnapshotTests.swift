@@ -81,7 +81,8 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test func `a slave that takes a snapshot tells its master how far it is, and takes no events`() throws {
-        let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
+        let one = try #require(NodeID(rawValue: 1))
+        let two = try #require(NodeID(rawValue: 2))
         let hello = Frame.Hello(
             cluster: "ddb",
             uuid: "ab",

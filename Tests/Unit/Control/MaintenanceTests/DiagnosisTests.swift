@@ -12,12 +12,13 @@ struct DiagnosisTests {
         _ change: (inout Inspection) -> Void
     ) -> [String] {
         var facts = Inspection()
-        (facts[.memoryBytes], facts[.fsyncMicroseconds], facts[.certificateDaysLeft], facts[.keylessTableCount]) = (
-            8 << 30, 900, 300, 0
-        )
-        (facts[.variable, "innodb_buffer_pool_size"], facts[.variable, "sql_mode"], facts[.setting, "tls.nodes"]) = (
-            "\(4 << 30)", "", "require"
-        )
+        facts[.memoryBytes] = 8 << 30
+        facts[.fsyncMicroseconds] = 900
+        facts[.certificateDaysLeft] = 300
+        facts[.keylessTableCount] = 0
+        facts[.variable, "innodb_buffer_pool_size"] = "\(4 << 30)"
+        facts[.variable, "sql_mode"] = ""
+        facts[.setting, "tls.nodes"] = "require"
         var all = [1: facts, 2: facts, 3: facts]
         change(&facts)
         all[node] = facts
@@ -36,20 +37,26 @@ struct DiagnosisTests {
     @Test func `each condition is found on its node`() {
         #expect(checks { $0[.variable, "innodb_buffer_pool_size"] = "\(128 << 20)" } == [])
         #expect(
-            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(128 << 20)", 200 << 20) } == [
+            checks {
+                $0[.variable, "innodb_buffer_pool_size"] = "\(128 << 20)"
+                $0[.tableBytes] = 200 << 20
+            } == [
                 "buffer-pool [2]"
             ]
         )
         #expect(
             checks {
-                ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes], $0[.memoryBytes]) = (
-                    "\(256 << 20)", 9 << 30, 1 << 30
-                )
+                $0[.variable, "innodb_buffer_pool_size"] = "\(256 << 20)"
+                $0[.tableBytes] = 9 << 30
+                $0[.memoryBytes] = 1 << 30
             } == []
         )
         #expect(checks { $0[.unreachable, "3"] = "timed out" } == ["connection [3, 2]"])
         #expect(
-            checks { ($0[.variable, "innodb_buffer_pool_size"], $0[.tableBytes]) = ("\(1 << 30)", 2 << 30) } == [
+            checks {
+                $0[.variable, "innodb_buffer_pool_size"] = "\(1 << 30)"
+                $0[.tableBytes] = 2 << 30
+            } == [
                 "buffer-pool [2]"
             ]
         )
@@ -63,7 +70,8 @@ struct DiagnosisTests {
     }
 
     @Test func `a closed port is reported with the address that each node has tried`() throws {
-        var (moved, released) = (Inspection(), Inspection())
+        var moved = Inspection()
+        var released = Inspection()
         (moved[.unreachable, "3"], moved[.unreachableAddress, "3"], released[.unreachable, "3"]) = (
             "refused", "moved:7001", "timed out"
         )
@@ -88,13 +96,17 @@ struct DiagnosisTests {
         #expect(checks { $0[.variable, "sql_mode"] = "ANSI_QUOTES" } == ["differing-variable [1, 2, 3]"])
         #expect(checks { $0[.setting, "tls.nodes"] = "prefer" } == ["differing-setting [1, 2, 3]"])
         var mixed = ClusterOverview.healthy
-        (mixed.members[0].version, mixed.members[1].databaseVersion) = ("0.3.0", "11.8.2-MariaDB")
+        mixed.members[0].version = "0.3.0"
+        mixed.members[1].databaseVersion = "11.8.2-MariaDB"
         #expect(checks(mixed) { _ in } == ["differing-version [1, 2, 3]", "differing-database-version [1, 2, 3]"])
     }
 
     @Test func `tables that were not listed are counted`() {
         #expect(
-            checks(node: 1) { ($0[.keyless, "`d`.`t`"], $0[.keylessTableCount]) = ("InnoDB", 70) } == [
+            checks(node: 1) {
+                $0[.keyless, "`d`.`t`"] = "InnoDB"
+                $0[.keylessTableCount] = 70
+            } == [
                 "table-without-key []", "more-tables []",
             ]
         )

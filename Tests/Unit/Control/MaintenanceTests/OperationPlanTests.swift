@@ -8,26 +8,31 @@ extension ClusterOverview {
     static var healthy: ClusterOverview {
         let members = (1...3).map { id in
             var node = Member(id: id, address: "db\(id):7001")
-            (node.state, node.isMaster, node.votes, node.isServing) = (
-                id == 1 ? .serving : .streaming, id == 1, true, true
-            )
-            (node.applied, node.lagMs, node.version, node.databaseVersion) = (
-                Position(list: "0-1-\(id)"), id == 1 ? nil : 0, "0.2.0", "10.11.19-MariaDB"
-            )
-            (node.diskFreeBytes, node.diskSizeBytes, node.health) = (50 << 30, 100 << 30, "All is well: it works.")
+            node.state = id == 1 ? .serving : .streaming
+            node.isMaster = id == 1
+            node.votes = true
+            node.isServing = true
+            node.applied = Position(list: "0-1-\(id)")
+            node.lagMs = id == 1 ? nil : 0
+            node.version = "0.2.0"
+            node.databaseVersion = "10.11.19-MariaDB"
+            node.diskFreeBytes = 50 << 30
+            node.diskSizeBytes = 100 << 30
+            node.health = "All is well: it works."
             return node
         }
         var cluster = ClusterOverview(name: "shop", reportedBy: 2, members: members)
-        (cluster.level, cluster.verdict) = (.well, "All is well.")
+        cluster.level = .well
+        cluster.verdict = "All is well."
         return cluster
     }
 
     func without(_ id: Int) -> ClusterOverview {
         var cluster = self
         cluster.members[id - 1] = Member(id: id, address: "db\(id):7001")
-        (cluster.members[id - 1].votes, cluster.members[id - 1].problem, cluster.level) = (
-            true, "does not answer", .warning
-        )
+        cluster.members[id - 1].votes = true
+        cluster.members[id - 1].problem = "does not answer"
+        cluster.level = .warning
         return cluster
     }
 }

@@ -13,17 +13,20 @@ extension ClusterOverview {
         var cluster = healthy
         cluster.members = layout.enumerated().map { index, letter in
             var node = Member(id: index + 1, address: "db\(index + 1):7001")
-            (node.site, node.votes, node.isNonVoter) = (letter.lowercased(), letter.isUppercase, letter.isLowercase)
+            node.site = letter.lowercased()
+            node.votes = letter.isUppercase
+            node.isNonVoter = letter.isLowercase
             guard node.site != lost else { return node }
-            (node.state, node.isMaster, node.isServing, node.lagMs) = (
-                index == 0 ? .serving : .streaming, index == 0, true, 0
-            )
+            node.state = index == 0 ? .serving : .streaming
+            node.isMaster = index == 0
+            node.isServing = true
+            node.lagMs = 0
             return node
         }
         let voters = cluster.members.count(where: \.votes)
-        (cluster.preferredSite, cluster.hasAutomaticFailover, cluster.requiredCopies) = (
-            preferred, voters >= 3, voters >= 3 ? voters / 2 + 1 : 1
-        )
+        cluster.preferredSite = preferred
+        cluster.hasAutomaticFailover = voters >= 3
+        cluster.requiredCopies = voters >= 3 ? voters / 2 + 1 : 1
         return cluster
     }
 }
@@ -90,15 +93,18 @@ struct SitePlanTests {
     }
 
     @Test func `doctor finds what a node lacks to do the master's work`() {
-        var (master, slave) = (Inspection(), Inspection())
-        (slave[.configurationVersion], slave[.keylessTableCount]) = (0, 0)
+        var master = Inspection()
+        var slave = Inspection()
+        slave[.configurationVersion] = 0
+        slave[.keylessTableCount] = 0
         for (name, kind) in [
             "ed25519": "plugin", "mariadb-backup": "program", "backup.repository": "setting",
             "tls.certificate": "setting",
         ] {
             master[.feature, name] = kind
         }
-        (master[.fingerprint, "backup"], slave[.fingerprint, "backup"]) = ("1", "2")
+        master[.fingerprint, "backup"] = "1"
+        slave[.fingerprint, "backup"] = "2"
         #expect(
             TakeoverReadiness(node: 2, facts: slave, master: master).findings.map(\.check)
                 == ["backup", "takeover-backup", "takeover-plugin", "takeover-program", "takeover-setting"]

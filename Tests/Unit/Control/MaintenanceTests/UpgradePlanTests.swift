@@ -14,10 +14,12 @@ struct UpgradePlanTests {
         var cluster = ClusterOverview.healthy
         cluster.members = layout.enumerated().map { index, letter in
             var node = ClusterOverview.Member(id: index + 1, address: "db\(index + 1):7001")
-            (node.votes, node.databaseVersion) = (true, letter.lowercased() == "o" ? "10.11.19" : "11.8.10")
-            (node.state, node.isMaster, node.isServing, node.lagMs) = (
-                letter.isUppercase ? .serving : .streaming, letter.isUppercase, true, 0
-            )
+            node.votes = true
+            node.databaseVersion = letter.lowercased() == "o" ? "10.11.19" : "11.8.10"
+            node.state = letter.isUppercase ? .serving : .streaming
+            node.isMaster = letter.isUppercase
+            node.isServing = true
+            node.lagMs = 0
             return node
         }
         return cluster
@@ -53,7 +55,10 @@ struct UpgradePlanTests {
     }
 
     @Test func `a cluster without backups needs the operator's word`() throws {
-        func lack(_ facts: inout UpgradePlan.Facts) { (facts.record.backedUpAt, facts.hasBackups) = (nil, false) }
+        func lack(_ facts: inout UpgradePlan.Facts) {
+            facts.record.backedUpAt = nil
+            facts.hasBackups = false
+        }
         #expect(throws: OperationPlan.Refusal.self) { try plan(.advance, cluster("Ooo"), lack) }
         let skipping = try plan(.advance, cluster("Ooo")) {
             lack(&$0)
@@ -78,7 +83,10 @@ struct UpgradePlanTests {
             ]
         )
         #expect(throws: OperationPlan.Refusal.self) {
-            try plan(.revert, switched) { ($0.record.chosenSeries, $0.record.isFinished) = (Self.new, true) }
+            try plan(.revert, switched) {
+                $0.record.chosenSeries = Self.new
+                $0.record.isFinished = true
+            }
         }
         #expect(throws: OperationPlan.Refusal.self) { try plan(.finish, switched) }
         switched.members[0].state = .applyFailed
@@ -86,7 +94,8 @@ struct UpgradePlanTests {
         #expect(throws: OperationPlan.Refusal.self) { try plan(.revert, switched, choose) }
         #expect(try plan(.finish, switched, choose).steps == [.finish])
         #expect(try plan(.finish, switched).steps == [.choose(Self.new), .finish])
-        (switched.members[0].state, switched.members[0].databaseVersion) = (nil, "")
+        switched.members[0].state = nil
+        switched.members[0].databaseVersion = ""
         #expect(try plan(.finish, switched).isBlocked)
     }
 

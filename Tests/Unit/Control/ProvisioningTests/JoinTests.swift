@@ -32,9 +32,8 @@ struct JoinTests {
             rmdir(directory)
         }
         let issuer = NodeAddress(host: "db1", port: 7001)
-        let (token, foreign) = (
-            try JoinToken(clusterName: "a", issuer: issuer), try JoinToken(clusterName: "a", issuer: issuer)
-        )
+        let token = try JoinToken(clusterName: "a", issuer: issuer)
+        let foreign = try JoinToken(clusterName: "a", issuer: issuer)
         var tokens = try IssuedTokens(directory: directory)
         try tokens.add(token, expiry: 100, now: 0)
         func verify(_ token: JoinToken, seen: [UInt8], presented: [UInt8]?) throws -> (

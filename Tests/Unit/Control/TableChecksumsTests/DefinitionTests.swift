@@ -61,7 +61,8 @@ struct DefinitionTests {
     }
 
     @Test func `a rewritten table stays pending for a slave that was absent, and after further DDL`() throws {
-        let (present, absent) = (try #require(NodeID("2")), try #require(NodeID("3")))
+        let present = try #require(NodeID("2"))
+        let absent = try #require(NodeID("3"))
         let table = TableName(database: "d", table: "t")
         var pending = PendingRowComparisons()
         pending.add(table, slaves: [present, absent])

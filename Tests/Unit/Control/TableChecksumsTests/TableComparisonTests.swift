@@ -10,10 +10,8 @@ private struct Tables {
     private(set) var listed = 0
 
     private func within(_ range: KeyRange, _ node: NodeID) -> [(Int, String)] {
-        let (low, high) = (
-            range.exclusiveStart.flatMap { Int($0.columnValues[0]) } ?? .min,
-            range.inclusiveEnd.flatMap { Int($0.columnValues[0]) } ?? .max
-        )
+        let low = range.exclusiveStart.flatMap { Int($0.columnValues[0]) } ?? .min
+        let high = range.inclusiveEnd.flatMap { Int($0.columnValues[0]) } ?? .max
         return (rows[node.rawValue] ?? [:]).filter { $0.key > low && $0.key <= high }.sorted { $0.key < $1.key }.map {
             ($0.key, $0.value)
         }

@@ -17,7 +17,11 @@ struct ActivityTests {
         -> SessionActivity
     {
         var row = SessionActivity()
-        (row.session, row.connection, row.cause, row.blocker, row.elapsedMs) = (UInt32(id), id, cause, blocker, ms)
+        row.session = UInt32(id)
+        row.connection = id
+        row.cause = cause
+        row.blocker = blocker
+        row.elapsedMs = ms
         return row
     }
 
@@ -64,7 +68,8 @@ struct ActivityTests {
     }
 
     @Test func `the end of a chain is reported after five seconds, unless its transactions change`() {
-        var (watch, busy) = (BlockingWatch(), BlockingWatch())
+        var watch = BlockingWatch()
+        var busy = BlockingWatch()
         for nowMs in [0, 4000, 6000] {
             _ = watch.sampled(
                 [row(1, nil), row(2, .rowLock, blockedBy: 1), row(3, .rowLock, blockedBy: 2)],
@@ -87,8 +92,11 @@ struct ActivityTests {
         isInAttempts: Bool,
         ended: Int
     ) {
-        var (watch, alter) = (BlockingWatch(), row(2, .metadataLock, blockedBy: 1))
-        (alter.isDDL, alter.isBlockerGuessed, alter.isInAttempts) = (true, isGuessed, isInAttempts)
+        var watch = BlockingWatch()
+        var alter = row(2, .metadataLock, blockedBy: 1)
+        alter.isDDL = true
+        alter.isBlockerGuessed = isGuessed
+        alter.isInAttempts = isInAttempts
         #expect(watch.sampled([row(1, nil), alter], graceMs: graceMs, nowMs: 100_000).isEmpty)
         #expect(watch.sampled([row(1, nil), alter], graceMs: graceMs, nowMs: 102_000).count == ended)
     }

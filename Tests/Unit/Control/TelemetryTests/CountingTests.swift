@@ -19,7 +19,8 @@ import Testing
     }
 
     @Test func `a bucket holds all up to its bound`() {
-        var (durations, out) = (LatencyHistogram(), PrometheusWriter())
+        var durations = LatencyHistogram()
+        var out = PrometheusWriter()
         for time in [2500, 2501, 2_000_000_000] { durations.add(microseconds: time) }
         out.writeHistograms("t", "Times.", [("", durations)])
         for line in [
@@ -43,7 +44,8 @@ import Testing
     }
 
     @Test func `a timeline keeps an hour, each sample of its own two seconds`() {
-        var (timeline, all) = (Timeline(), StatementCounters())
+        var timeline = Timeline()
+        var all = StatementCounters()
         for step in 1...2000 {
             all.add(run(step < 2000 ? 5000 : 100))
             timeline.addSample(all, sequence: UInt64(step * 3), lagMs: nil, nowMs: step * 2000, wallMs: step)

@@ -53,7 +53,9 @@ import Testing
 
     @Test func `a slave that does not know its lag is too far behind`() {
         var node = NodeReport()
-        (node.role, node.isServing, node.lagMs) = (.slave, true, 1500)
+        node.role = .slave
+        node.isServing = true
+        node.lagMs = 1500
         #expect(
             ["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false]
         )
@@ -91,7 +93,9 @@ import Testing
         var silent = FailoverTimer(timeoutMs: 1000)
         #expect(silent.masterChange(nowMs: 0) == nil)
         silent.recordContact(.max, nowMs: 100)
-        var (killed, asked, unfit) = (silent, silent, silent)
+        var killed = silent
+        var asked = silent
+        var unfit = silent
         silent.recordDisconnect(.max, nowMs: 1500)
         killed.recordDisconnect(.max, nowMs: 250)
         asked.recordHandover(waitedMs: 20, trouble: nil, nowMs: 150)

@@ -69,7 +69,9 @@ struct ImportMachineTests {
     }
 
     @Test func `a refusal gives its reason`() {
-        var (idle, following, forward) = (makeMachine(.none), makeMachine(.following), ImportMachine())
+        var idle = makeMachine(.none)
+        var following = makeMachine(.following)
+        var forward = ImportMachine()
         forward.recordChanged(ImportMachine.Record(phase: .cutOver))
         #expect(idle.requestArrived(.abort) == .refuse("abort is not possible, because no import runs"))
         #expect(following.requestArrived(.revert) == .refuse("revert is not possible, because the import is following"))

@@ -59,7 +59,8 @@ struct ImportTextTests {
     @Test func `the text is read as its session wrote it`() {
         let noBackslashEscapes: [UInt8] = [0, 0, 0, 0, 0, 1, 0, 0, 0x10, 0, 0, 0, 0, 0]
         let gbk: [UInt8] = [6, 3, 0x73, 0x74, 0x64, 3, 1, 0, 1, 0, 4, 28, 0, 28, 0, 8, 0]
-        let (head, tail) = (Array("ALTER TABLE t COMMENT '".utf8), Array("\\', ADD u TEXT DEFAULT UUID()".utf8))
+        let head = Array("ALTER TABLE t COMMENT '".utf8)
+        let tail = Array("\\', ADD u TEXT DEFAULT UUID()".utf8)
         #expect(statement(head + tail, variables: noBackslashEscapes)?.isDeterministic == false)
         #expect(statement(head + [0xBF] + tail, variables: gbk)?.isDeterministic == false)
         #expect(statement(head + tail + [0x27])?.isDeterministic == true)

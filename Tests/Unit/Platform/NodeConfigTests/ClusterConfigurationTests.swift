@@ -39,7 +39,8 @@ struct ClusterConfigurationTests {
                     && ClusterConfiguration(entriesText: merged.entriesText)?.entries == merged.entries
             )
         }
-        let (a, b) = (change(["x": "1", "y": "9"], 1, by: "a"), change(["x": "2", "y": nil], 1, by: "b"))
+        let a = change(["x": "1", "y": "9"], 1, by: "a")
+        let b = change(["x": "2", "y": nil], 1, by: "b")
         #expect(a.merging(b).entries == b.entries && b.merging(a) == b)
         #expect(
             ["k", "k 0 a", "k x a", "k 1 a \u{1B}", "k 9223372036854775807 a"].allSatisfy {
@@ -186,9 +187,9 @@ struct ClusterConfigurationTests {
             // Each rotation has three steps on three nodes, and ends at its first refusal.
             var next = [0, 0, 0]
             while let rotation = next.indices.filter({ next[$0] < 9 }).randomElement() {
-                let (step, node, new) = (
-                    next[rotation] / 3, (next[rotation] + rotation) % 3, Secret(bytes: [UInt8(rotation + 1)])
-                )
+                let step = next[rotation] / 3
+                let node = (next[rotation] + rotation) % 3
+                let new = Secret(bytes: [UInt8(rotation + 1)])
                 if step == 0 { nodes[node].accept(new) }
                 let goesOn = step == 0 || (step == 1 ? nodes[node].use(new) : nodes[node].retire(allBut: new))
                 next[rotation] = goesOn && Int.random(in: 0..<30) > 0 ? next[rotation] + 1 : 9

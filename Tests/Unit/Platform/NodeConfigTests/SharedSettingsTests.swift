@@ -6,10 +6,12 @@ struct SharedSettingsTests {
     @Test func `shared settings survive their way through JSON`() throws {
         var settings = NodeSettings(role: .master)
         settings.backup.repository = "/" + String(repeating: "long/", count: 60) + "a\"\\b\té"
-        (settings.backup.accessKeyID, settings.backup.addressing, settings.backup.keep) = ("12345", .virtualHost, "off")
-        (settings.authentication, settings.replication.heartbeatMs, settings.failover.mayLoseWrites) = (
-            .accounts, 770, true
-        )
+        settings.backup.accessKeyID = "12345"
+        settings.backup.addressing = .virtualHost
+        settings.backup.keep = "off"
+        settings.authentication = .accounts
+        settings.replication.heartbeatMs = 770
+        settings.failover.mayLoseWrites = true
         let sections = settings.sharedSettingsJSON.map { key, json in
             key.split(separator: ".").reversed().reduce(json) { "{\"\($1)\": \($0)}" }
         }

@@ -10,9 +10,11 @@ import Testing
     /// Two sides, and what is on its way between them.
     private final class Pair {
         let (asking, answering): (any Transport, any Transport)
-        var (toAnswering, toAsking): ([UInt8], [UInt8]) = ([], [])
+        var toAnswering: [UInt8] = []
+        var toAsking: [UInt8] = []
         /// Bytes that came out at either side.
-        var (heardByAnswering, heardByAsking): ([UInt8], [UInt8]) = ([], [])
+        var heardByAnswering: [UInt8] = []
+        var heardByAsking: [UInt8] = []
         private let room = UnsafeMutableRawBufferPointer.allocate(byteCount: 200_000, alignment: 1)
 
         convenience init(_ keys: [ClusterKey], _ accepted: [ClusterKey]) throws {
@@ -27,7 +29,8 @@ import Testing
         }
 
         init(_ asking: any Transport, _ answering: any Transport) throws {
-            (self.asking, self.answering) = (asking, answering)
+            self.asking = asking
+            self.answering = answering
             try asking.beginHandshake(into: &toAnswering)
         }
 
@@ -105,7 +108,8 @@ import Testing
 
     @Test func `what was recorded can't be sent again`() throws {
         let first = try Pair([Self.key], [Self.key])
-        var (recorded, isAskings) = ([UInt8](), true)
+        var recorded = [UInt8]()
+        var isAskings = true
         try first.talk {
             if isAskings { recorded += $0 }
             isAskings.toggle()

@@ -23,8 +23,11 @@ struct ApplyPlannerTests {
         rowLimits: [TableMap.Name: Int] = [:],
         _ configure: (inout ApplyPlanner.Options) -> Void
     ) throws -> Plan {
-        let (binlog, groups) = (try Golden.binlog("rows"), try Golden.groups("rows"))
-        var (planner, result, index) = (ApplyPlanner(checksum: crc32), Plan(), 1)
+        let binlog = try Golden.binlog("rows")
+        let groups = try Golden.groups("rows")
+        var planner = ApplyPlanner(checksum: crc32)
+        var result = Plan()
+        var index = 1
         configure(&planner.options)
         while groups[index].gtid.sequence <= limit {
             planner.rowLimits = rowLimits
@@ -58,8 +61,18 @@ struct ApplyPlannerTests {
 
     @Test func `a merge ends at the limit, at its size, and before the transactions that follow a failure`() throws {
         #expect(try plan(upTo: 8) { $0.omitsBinlog = true }.merges == [7...8])
-        #expect(try plan(upTo: 10) { ($0.omitsBinlog, $0.mergeCountMax) = (true, 2) }.merges == [7...8])
-        #expect(try plan(upTo: 10) { ($0.omitsBinlog, $0.mergesAfter) = (true, 7) }.merges == [8...9])
+        #expect(
+            try plan(upTo: 10) {
+                $0.omitsBinlog = true
+                $0.mergeCountMax = 2
+            }.merges == [7...8]
+        )
+        #expect(
+            try plan(upTo: 10) {
+                $0.omitsBinlog = true
+                $0.mergesAfter = 7
+            }.merges == [8...9]
+        )
     }
 
     @Test func `a complete binlog receives the original transactions`() throws {
@@ -77,7 +90,8 @@ struct ApplyPlannerTests {
     @Test func `only DDL that names a table with a temporary index waits for it`() throws {
         func unapproved(_ table: String, after sequence: UInt64) throws -> BulkChange? {
             try plan(upTo: 10) {
-                ($0.approvedSequence, $0.indexedTables) = (sequence, [TableMap.Name(database: "shop", table: table)])
+                $0.approvedSequence = sequence
+                $0.indexedTables = [TableMap.Name(database: "shop", table: table)]
             }.unapproved
         }
         #expect(try unapproved("PLAIN", after: 0)?.rowCounts == [:])

@@ -150,7 +150,9 @@ import Testing
         }
         let head = try Array(Golden.binlog("in-use")[..<256])
         let list = ArtificialEvent.gtidList([GTID(domain: 0, server: 1, sequence: 6)], serverID: 1, checksum: crc32)
-        let (one, next, far) = (try group(1, 7), try group(258, 8), try group(258, 9))
+        let one = try group(1, 7)
+        let next = try group(258, 8)
+        let far = try group(258, 9)
         #expect(scan(head + list + one + next + far).fault == nil)
         let within = scan(head + list + one + far)
         let gap = BinlogError.gap(GTID(domain: 0, server: 258, sequence: 9), after: Position(GTID("0-1-7")))

@@ -12,7 +12,8 @@ struct RowStatementSplitterTests {
         let events =
             [makeGTIDEvent(1, flags: flags)] + tables.map { makeEvent(.tableMap, [$0, 0, 0, 0, 0, 0]) }
             + types.indices.map { rows(types[$0], isLast: $0 == types.count - 1) }
-        var (splitter, text) = (RowStatementSplitter(), "")
+        var splitter = RowStatementSplitter()
+        var text = ""
         for (index, event) in events.enumerated() {
             event.withUnsafeBytes { bytes in
                 splitter.forward(bytes, nextType: { EventType(rawValue: events[index + 1][4]) }, crc32) { sent in
@@ -43,9 +44,9 @@ struct RowStatementSplitterTests {
     @Test func `an event is patched alike wherever it is cut into pieces`() {
         let event = rows(.writeRowsV1)
         for cut in 1..<event.count {
-            var (patch, head, tail) = (
-                RowStatementSplitter.EndPatch(eventBytes: event.count), Array(event[..<cut]), Array(event[cut...])
-            )
+            var patch = RowStatementSplitter.EndPatch(eventBytes: event.count)
+            var head = Array(event[..<cut])
+            var tail = Array(event[cut...])
             patch.apply(to: &head, crc32)
             patch.apply(to: &tail, crc32)
             #expect(head + tail == rows(.writeRowsV1, isLast: true))

@@ -3,7 +3,9 @@ import Testing
 
 @Suite struct HTTPTests {
     private func read(_ text: String, inPiecesOf size: Int = .max) throws(HTTPParseError) -> [HTTPRequest] {
-        var (reader, rest, found) = (HTTPReader(), Array(text.utf8)[...], [HTTPRequest]())
+        var reader = HTTPReader()
+        var rest = Array(text.utf8)[...]
+        var found = [HTTPRequest]()
         while !rest.isEmpty {
             reader.append(rest.prefix(size))
             rest = rest.dropFirst(size)

@@ -22,18 +22,20 @@ import Testing
         #expect(read([]) == .unknown(0))
         #expect(read([0x17, 7]) == .unknown(0x17))
         var change = ClientCommand.ChangeUser()
-        (change.user, change.authResponse, change.database, change.collation) = (
-            Array("u".utf8), [1, 2], Array("d".utf8), 45
-        )
+        change.user = Array("u".utf8)
+        change.authResponse = [1, 2]
+        change.database = Array("d".utf8)
+        change.collation = 45
         change.plugin = Array("p".utf8)
         #expect(read(Array("\u{11}u\0\u{2}\u{1}\u{2}d\0\u{2d}\0p\0".utf8)) == .changeUser(change))
     }
 
     @Test func `a handshake's answer is read as it was written`() throws {
         var response = HandshakeResponse(capabilities: Self.all.union([.extendedMetadata]), user: Array("who".utf8))
-        (response.authResponse, response.database, response.plugin, response.attributes) = (
-            [1, 2, 3], Array("d".utf8), Array("native".utf8), [1, 65, 1, 66]
-        )
+        response.authResponse = [1, 2, 3]
+        response.database = Array("d".utf8)
+        response.plugin = Array("native".utf8)
+        response.attributes = [1, 65, 1, 66]
         #expect(try response.payload.withUnsafeBytes { try HandshakeResponse(payload: $0) } == response)
     }
 

@@ -50,7 +50,8 @@ import Testing
         let url = try #require(Bundle.module.url(forResource: "Golden", withExtension: nil)).appendingPathComponent(
             "drivers.packets"
         )
-        var (rest, found) = ([UInt8](try Data(contentsOf: url))[...], [[UInt8]]())
+        var rest = [UInt8](try Data(contentsOf: url))[...]
+        var found = [[UInt8]]()
         while rest.count >= 4 {
             let count = Int(rest[rest.startIndex]) | Int(rest[rest.startIndex + 1]) << 8
             found.append(Array(rest.dropFirst(4).prefix(count)))

@@ -42,12 +42,16 @@ import Testing
     @Test(arguments: [0, 100, 101, 5000, 0xff_ffff, 0x100_0000])
     func `a large payload can be written and read piece by piece`(count: Int) throws {
         let payload = pattern(count)
-        var (sequence, other) = (UInt8(3), UInt8(3))
+        var sequence = UInt8(3)
+        var other = UInt8(3)
         let whole = framed(payload, sequence: &other)
         var packets = StreamingPacketWriter(payloadBytes: count)
-        var (written, read) = ([UInt8](), [UInt8]())
+        var written = [UInt8]()
+        var read = [UInt8]()
         var reader = PacketReader(payloadBytesMax: count)
-        var (firsts, lasts, at) = (0, 0, 0)
+        var firsts = 0
+        var lasts = 0
+        var at = 0
         var lengths: [Int] = []
         repeat {
             let end = min(count, at + 99_991)

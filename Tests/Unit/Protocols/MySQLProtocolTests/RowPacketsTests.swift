@@ -31,7 +31,8 @@ import Testing
 
     @Test func `a copy gets new sequence numbers, which wrap after 255`() {
         let rows = (0..<300).map { [0, UInt8(truncatingIfNeeded: $0)] }
-        var (output, sequence): ([UInt8], UInt8) = ([42], 3)
+        var output: [UInt8] = [42]
+        var sequence: UInt8 = 3
         packets(rows).withUnsafeBytes { RowPackets(leading: $0, .binary)?.append(to: &output, sequence: &sequence) }
         #expect(output == [42] + packets(rows, from: 3) && sequence == 47)
     }
@@ -39,7 +40,8 @@ import Testing
     @Test(arguments: [1, 5000, Packet.payloadBytesMax, Packet.payloadBytesMax + 3], [5, 3001])
     func `a reader continues behind a payload that it has discarded`(size: Int, received: Int) throws {
         let stream = packets([Array(repeating: 7, count: size), [1, 2]])
-        var (reader, found) = (PacketReader(payloadBytesMax: 100), [[UInt8]]())
+        var reader = PacketReader(payloadBytesMax: 100)
+        var found = [[UInt8]]()
         var offset = min(received, Packet.headerBytes + size)
         stream[..<offset].withUnsafeBytes { reader.append($0) }
         #expect(reader.nextFirstByte == 7)

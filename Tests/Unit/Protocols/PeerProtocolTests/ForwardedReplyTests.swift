@@ -12,7 +12,8 @@ import TextProtocol
     }
 
     private func roundTrip(_ part: ForwardedReply) -> ForwardedReply? {
-        var (packet, sequence) = ([UInt8](), UInt8(0))
+        var packet = [UInt8]()
+        var sequence = UInt8(0)
         part.encode(sequence: &sequence, into: &packet)
         return Array(packet.dropFirst(Packet.headerBytes)).withUnsafeBytes { ForwardedReply($0) }
     }
@@ -21,10 +22,13 @@ import TextProtocol
         for position in [nil, .start, GTID("0-258-7").map { Position($0) }] {
             for more in [false, true] {
                 var end = ResultEnd()
-                (end.affectedRows, end.insertID, end.warningCount, end.status) = (
-                    70_000, .max, 3, [.autocommit, .inTransaction]
-                )
-                (end.infoMessage, end.position, end.hasMoreResults) = (Array("Rows matched: 1".utf8), position, more)
+                end.affectedRows = 70_000
+                end.insertID = .max
+                end.warningCount = 3
+                end.status = [.autocommit, .inTransaction]
+                end.infoMessage = Array("Rows matched: 1".utf8)
+                end.position = position
+                end.hasMoreResults = more
                 guard case .ended(let found)? = roundTrip(.ended(end)) else { return #expect(Bool(false), "no end") }
                 #expect(found == end)
             }

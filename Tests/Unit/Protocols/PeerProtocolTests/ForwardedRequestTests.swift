@@ -9,7 +9,8 @@ import Testing
     private static let automaticID = TransactionID.makeAutomatic(unixTimeMs: 1_800_000_000_000)
 
     private static func samples() throws -> [ForwardedRequest] {
-        let (sql, id) = (Array("SELECT ?\n".utf8), try #require(TransactionID("order-7")))
+        let sql = Array("SELECT ?\n".utf8)
+        let id = try #require(TransactionID("order-7"))
         let values = StatementValues(
             .bulk,
             payload: [0, 1, 2],
@@ -21,7 +22,9 @@ import Testing
             pinnedValues: PinnedValues(unixTimeMicroseconds: 1, randomSeed: 2, insertID: 3),
             isRepetition: true
         )
-        (options.commitID, options.followsSlaveRead, options.missingCounts) = (automaticID, true, .all)
+        options.commitID = automaticID
+        options.followsSlaveRead = true
+        options.missingCounts = .all
         options.pinnedValues?.term = MasterTerm(rawValue: 1 << 40 | 9)
         let identity = ForwardedIdentity(
             id: SessionID(node: try #require(NodeID(rawValue: 2)), number: 5),
@@ -60,7 +63,9 @@ import Testing
 
     @Test func `every request comes out of its frame as it went in`() throws {
         let requests = try Self.samples()
-        var (bytes, reader, found) = ([UInt8](), PacketReader(payloadBytesMax: .max), [ForwardedRequest?]())
+        var bytes = [UInt8]()
+        var reader = PacketReader(payloadBytesMax: .max)
+        var found = [ForwardedRequest?]()
         for request in requests { request.encode(into: &bytes) }
         bytes.withUnsafeBytes { reader.append($0) }
         while try reader.deliverNext({ found.append(ForwardedRequest($0)) }) {}

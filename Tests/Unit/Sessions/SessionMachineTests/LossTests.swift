@@ -23,7 +23,8 @@ import Testing
         ]
         for (outcomes, expected) in cases {
             var session = writing()
-            (session.fault, session.outcomes) = (.lostAfterRunning, outcomes)
+            session.fault = .lostAfterRunning
+            session.outcomes = outcomes
             #expect(session.send("COMMIT") == [expected], "\(outcomes)")
             #expect(session.send(insert) == [.alreadyWritten], "the session goes on")
         }
@@ -32,7 +33,8 @@ import Testing
     @Test func `a COMMIT that is lost with other state does not invite a retry in the same session`() {
         var session = writing()
         session.send("SET @a = 1")
-        (session.fault, session.outcomes) = (.lostBeforeRunning, [.notCommitted])
+        session.fault = .lostBeforeRunning
+        session.outcomes = [.notCommitted]
         #expect(session.send("COMMIT") == [.error(.masterStateLost)])
         #expect(session.send(insert) == [.alreadyWritten], "the loss is reported once")
     }

@@ -13,7 +13,8 @@ import Testing
 
     @Test(arguments: 0..<8 as Range<UInt64>)
     func `every request gets exactly one reply, and no statement of a lost transaction runs`(_ batch: UInt64) {
-        var (ran, refused) = (0, 0)
+        var ran = 0
+        var refused = 0
         for seed in batch * 50..<(batch + 1) * 50 {
             var dice = SplitMix64(seed: seed)
             var session = SimulatedSession(
@@ -52,12 +53,10 @@ import Testing
                 }
                 if Bool.random(using: &dice) { _ = send("COMMIT") }
                 // A client ends a transaction that failed, and waits for the reply, before it goes on.
-                (
-                    session.node.notReadyError, session.node.writeRefusal, session.node.delaysNewWrites,
-                    session.node.knowsMaster
-                ) = (
-                    nil, nil, false, true
-                )
+                session.node.notReadyError = nil
+                session.node.writeRefusal = nil
+                session.node.delaysNewWrites = false
+                session.node.knowsMaster = true
                 for _ in 0..<2 { #expect(session.send("ROLLBACK").count == 1) }
                 history.append("ROLLBACK")
             }

@@ -12,9 +12,9 @@ import Testing
         var machine = ReplayMachine()
 
         init(_ statements: [String], hiddenWrites: TransactionWrites = []) {
-            (session.node.replaysTransactions, session.reportsDetails, session.hiddenWrites) = (
-                true, true, hiddenWrites
-            )
+            session.node.replaysTransactions = true
+            session.reportsDetails = true
+            session.hiddenWrites = hiddenWrites
             for (index, sql) in statements.enumerated() {
                 begin(sql)
                 session.send(sql)
@@ -34,7 +34,8 @@ import Testing
 
         mutating func end(checksum: UInt64 = 0, error: ReplyError? = nil) -> [String]? {
             var reply = ReplySummary()
-            (reply.checksum, reply.heldError) = (checksum, error)
+            reply.checksum = checksum
+            reply.heldError = error
             return machine.statementEnded(reply, PinnedValues(), session.machine.state, session.node, nowMs: 0)?.map(
                 ReplayTests.name
             )
@@ -105,7 +106,8 @@ import Testing
 
     @Test func `the server's report decides whether a query has written`() {
         let query = ["BEGIN", "SELECT * FROM view"]
-        var (reader, writer) = (Recorder(query), Recorder(query, hiddenWrites: .transactional))
+        var reader = Recorder(query)
+        var writer = Recorder(query, hiddenWrites: .transactional)
         #expect(reader.lose("COMMIT") == ["rewind", "BEGIN"])
         #expect(writer.lose("COMMIT") == ["send", "finish"])
         #expect(!Recorder(query, hiddenWrites: .nonTransactional).machine.isRecording)

@@ -53,9 +53,11 @@ import Testing
     }
 
     @Test func `a switchover holds new writes and lets an open transaction finish`() {
-        var (open, idle) = (SimulatedSession(.master), SimulatedSession(.master))
+        var open = SimulatedSession(.master)
+        var idle = SimulatedSession(.master)
         open.send("BEGIN")
-        (open.node.delaysNewWrites, idle.node.delaysNewWrites) = (true, true)
+        open.node.delaysNewWrites = true
+        idle.node.delaysNewWrites = true
         #expect(open.send("INSERT INTO t VALUES (1)") + open.send("COMMIT") == [.alreadyWritten, .alreadyWritten])
         #expect(idle.send("INSERT INTO t VALUES (1)") == [.error(.switchoverInProgress)] && idle.runs.isEmpty)
         #expect(idle.send("SELECT 1") == [.alreadyWritten])

@@ -64,9 +64,11 @@ struct SimulatedSession {
     private var remote: Connection?
 
     init(_ role: Role, isDriver: Bool = false) {
-        (node.role, node.knowsMaster, node.hasEverBeenReady, node.masterWaitMs, node.readYourWritesWaitMs) = (
-            role, true, true, 200, 100
-        )
+        node.role = role
+        node.knowsMaster = true
+        node.hasEverBeenReady = true
+        node.masterWaitMs = 200
+        node.readYourWritesWaitMs = 100
         machine.state.sessionBegan(LoginOptions(), isDriver: isDriver, node)
     }
 
@@ -80,13 +82,15 @@ struct SimulatedSession {
             lastRequest: request,
             nowMs: nowMs
         )
-        (context.acknowledgedPosition, context.releasedPosition) = (acknowledgedPosition, releasedPosition)
+        context.acknowledgedPosition = acknowledgedPosition
+        context.releasedPosition = releasedPosition
         context.isThrottling = admissionDelayMs != nil && node.role == .master
         return context
     }
 
     mutating func changeRole() {
-        (node.role, node.roleChangeCount) = (node.role == .master ? .slave : .master, node.roleChangeCount + 1)
+        node.role = node.role == .master ? .slave : .master
+        node.roleChangeCount = node.roleChangeCount + 1
     }
 
     /// Breaks the connection to the master between two statements.

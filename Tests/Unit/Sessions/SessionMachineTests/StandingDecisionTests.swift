@@ -48,9 +48,9 @@ import Testing
         var decidedCount = 0
         for _ in 0..<20 {
             var session = SimulatedSession(roll(2) == 0 ? .master : .slave, isDriver: true)
-            (session.node.allowsStandingDecisions, session.node.replaysTransactions, session.reportsDetails) = (
-                true, true, true
-            )
+            session.node.allowsStandingDecisions = true
+            session.node.replaysTransactions = true
+            session.reportsDetails = true
             session.machine.state.portChosen(isMasterPort: roll(4) == 0)
             for _ in 0..<25 {
                 disturb(
@@ -82,7 +82,8 @@ import Testing
 
     /// Returns whether a standing decision covers the statement.
     private func compare(_ sql: String, in session: SimulatedSession) throws -> Bool {
-        let (statement, number) = (try Self.statement(sql), session.request + 1)
+        let statement = try Self.statement(sql)
+        let number = session.request + 1
         guard let route = session.machine.standingDecision(forRequest: number, session.node)?.route(statement) else {
             return false
         }

@@ -98,7 +98,9 @@ import Testing
     )
     func `functions of the connection become values of the session`(_ sql: String, _ expected: String?) throws {
         var functions = SessionFunctions()
-        (functions.sessionID, functions.lockHolders, functions.processList) = (7, [2: 7], "(P)")
+        functions.sessionID = 7
+        functions.lockHolders = [2: 7]
+        functions.processList = "(P)"
         functions.counts = ["found_rows": 3, "warning_count": 0]
         #expect(
             functions.substituting(in: Array(sql.utf8), try kind(sql), mode: .standard).map {

@@ -30,7 +30,8 @@ struct ArchiveTests {
     @Test func `a reader continues after compaction has deleted what it had listed`() throws {
         let archive = try TestArchive()
         try archive.write(through: 70)
-        var (reader, read) = (ArchiveReader(try archive.history(), after: .start), [UInt64]())
+        var reader = ArchiveReader(try archive.history(), after: .start)
+        var read = [UInt64]()
         _ = try reader.read { item throws(OperationFailure) in
             guard case .end(let gtid) = item else { return true }
             if read.isEmpty { try Housekeeper().compact(try archive.history()) }
@@ -43,7 +44,8 @@ struct ArchiveTests {
     @Test func `a reader that has prefetched reads each transaction once, also beyond what it has prefetched`() throws {
         let archive = try TestArchive()
         try archive.write(through: 300)
-        var (reader, read) = (ArchiveReader(try archive.history(), after: .start), [UInt64]())
+        var reader = ArchiveReader(try archive.history(), after: .start)
+        var read = [UInt64]()
         reader.prefetch()
         try Housekeeper().compact(archive.history())
         _ = try reader.read { item in
@@ -73,7 +75,9 @@ struct ArchiveTests {
         }
         func contents() throws -> [String] {
             let history = try archive.history()
-            var (reader, mode, found) = (ArchiveReader(history, after: .start), "", [String]())
+            var reader = ArchiveReader(history, after: .start)
+            var mode = ""
+            var found = [String]()
             _ = try reader.read { item throws(OperationFailure) in
                 if case .environment(let id) = item { mode = try history.environment(id).options["sql_mode"] ?? "" }
                 if case .begin(_, let time) = item { found.append("\(mode) \(time.seconds)") }
@@ -140,11 +144,13 @@ struct ArchiveTests {
 
     @Test func `a transaction is not dated before the archive was last known to be complete`() throws {
         let archive = try TestArchive()
-        let (writer, known) = (try archive.writer(), Moment.now.seconds - 10)
+        let writer = try archive.writer()
+        let known = Moment.now.seconds - 10
         try writer.flush(currentAt: Moment(seconds: known))
         try writer.append(TestArchive.transaction(1, at: 1000) + TestArchive.transaction(2, at: UInt32(known + 5)))
         try writer.flush(currentAt: nil)
-        var (reader, times) = (ArchiveReader(try archive.history(), after: .start), [Int]())
+        var reader = ArchiveReader(try archive.history(), after: .start)
+        var times = [Int]()
         _ = try reader.read { item in
             if case .begin(_, let time) = item { times.append(time.seconds - known) }
             return true
@@ -164,7 +170,9 @@ struct ArchiveTests {
     }
 
     @Test func `an idle master writes a mark soon after the last write, and then one a minute`() {
-        var (schedule, last, times) = (MarkSchedule(), 0, [Int]())
+        var schedule = MarkSchedule()
+        var last = 0
+        var times = [Int]()
         for second in 1...86_400
         where schedule.isDue(
             at: Moment(seconds: second),
@@ -183,9 +191,12 @@ struct ArchiveTests {
     @Test(arguments: 1...12 as ClosedRange<UInt64>)
     func `a store that fails and lies loses nothing that has not expired`(seed: UInt64) throws {
         let archive = try TestArchive()
-        var (dice, housekeeper) = (Dice(seed: seed), Housekeeper())
+        var dice = Dice(seed: seed)
+        var housekeeper = Housekeeper()
         var (writer, formerWriter): (ArchiveWriter?, ArchiveWriter?)
-        var (stored, cutoff, bases) = (UInt64(0), 0, [(sequence: UInt64, time: Int)]())
+        var stored = UInt64(0)
+        var cutoff = 0
+        var bases = [(sequence: UInt64, time: Int)]()
         archive.store.behaviour.withLock { $0 = MemoryStore.Behaviour(faultShare: 0.1, dice: Dice(seed: seed + 100)) }
         func append(to writer: ArchiveWriter, count: UInt64) throws(OperationFailure) {
             for sequence in writer.history.end.sequence + 1...writer.history.end.sequence + count {
@@ -197,7 +208,10 @@ struct ArchiveTests {
         for time in 1...400 {
             do throws(OperationFailure) {
                 switch Int.random(in: 0..<40, using: &dice) {
-                case 0: (formerWriter, writer, housekeeper) = (writer, nil, Housekeeper())
+                case 0:
+                    formerWriter = writer
+                    writer = nil
+                    housekeeper = Housekeeper()
                 case 1: if let former = formerWriter.take() { try append(to: former, count: 2) }
                 case 2, 3: try housekeeper.compact(try archive.history())
                 case 4, 5:

@@ -14,7 +14,8 @@ struct RecordedRepositoryTests {
             founder: nil
         )
         let plan = try RestorePlan(repository, .init(.latest)) { _ in }
-        var (reader, read) = (ArchiveReader(plan.history, after: plan.base.position), [String]())
+        var reader = ArchiveReader(plan.history, after: plan.base.position)
+        var read = [String]()
         _ = try reader.read { item throws(OperationFailure) in
             if case .environment(let id) = item { _ = try plan.history.environment(id) }
             if case .end(let gtid) = item { read.append("\(gtid)") }

@@ -65,7 +65,8 @@ struct RepositoryTests {
             "old_mode": "",
         ]
         var environment = ServerEnvironment(options: options)
-        (environment.timeZone, environment.plugins) = (.rules([0, 10, 255]), ["a.so", "b.so"])
+        environment.timeZone = .rules([0, 10, 255])
+        environment.plugins = ["a.so", "b.so"]
         #expect(environment.options.keys.sorted() == ["default_password_lifetime", "old_mode"])
         #expect(ServerEnvironment(fields: Fields.decode(Fields.encode(environment.fields))) == environment)
         #expect(

@@ -53,7 +53,8 @@ struct RetentionTests {
     }
 
     @Test func `a refused deletion is no failure, and is repeated later`() throws {
-        let (archive, housekeeper) = (try archive(), Housekeeper())
+        let archive = try archive()
+        let housekeeper = Housekeeper()
         let history = try archive.history()
         for isLocked in [true, false] {
             archive.store.behaviour.withLock { $0.refusesDeletions = isLocked }
@@ -66,7 +67,8 @@ struct RetentionTests {
     }
 
     @Test func `an earlier history expires only by its own mark`() throws {
-        let (archive, old) = (try archive(), "20250101T000000Z-0000000a")
+        let archive = try archive()
+        let old = "20250101T000000Z-0000000a"
         var history = try History(creating: old, in: archive.repository, after: .start)
         try archive.addBase(at: 0, time: 50, history: old)
         let marks = archive.store.names.filter { $0.contains(old + "/marks/") }
@@ -80,7 +82,8 @@ struct RetentionTests {
     }
 
     @Test func `a history that has run beside a later one is neither replaced nor deleted by it`() throws {
-        let (archive, original) = (try archive(), "20250101T000000Z-0000000a")
+        let archive = try archive()
+        let original = "20250101T000000Z-0000000a"
         var history = try History(creating: original, in: archive.repository, after: .start)
         archive.store.objects.withLock { $0 = $0.filter { !$0.key.contains(original + "/marks/") } }
         try history.mark(Moment(seconds: Moment.now.seconds - 7200))
@@ -107,7 +110,8 @@ struct RetentionTests {
     }
 
     @Test func `a base backup from the future does not make an earlier history the latest`() throws {
-        let (archive, later) = (try TestArchive(), History.makeID())
+        let archive = try TestArchive()
+        let later = History.makeID()
         _ = try History(creating: later, in: archive.repository, after: .start)
         try archive.addBase(at: 1, time: Moment.now.seconds + 86_400)
         try archive.addBase(at: 1, time: Moment.now.seconds + 30, history: later)

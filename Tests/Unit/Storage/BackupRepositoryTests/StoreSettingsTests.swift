@@ -20,7 +20,9 @@ struct StoreSettingsTests {
         url: String
     ) throws {
         var settings = BackupSettings()
-        (settings.repository, settings.endpoint, settings.addressing) = (repository, endpoint, addressing)
+        settings.repository = repository
+        settings.endpoint = endpoint
+        settings.addressing = addressing
         let address = try S3Address(settings, region: "r")
         #expect("\(address.scheme)//\(address.host)\(address.bucketPath)" == url)
     }

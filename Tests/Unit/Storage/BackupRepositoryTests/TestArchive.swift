@@ -85,7 +85,8 @@ struct TestArchive {
     }
 
     func addBase(at sequence: UInt64, time: Int, history: String = id) throws(OperationFailure) {
-        let (directory, bytes) = ("\(history)/base/\(Self.baseName(at: time))", Array("the files at \(sequence)".utf8))
+        let directory = "\(history)/base/\(Self.baseName(at: time))"
+        let bytes = Array("the files at \(sequence)".utf8)
         let hash = StreamHash()
         bytes.withUnsafeBytes(hash.update)
         try repository.write(directory + "/00000000.zst", bytes[...])
@@ -104,7 +105,8 @@ struct TestArchive {
     }
 
     func sequences(after start: UInt64) throws(OperationFailure) -> [UInt64] {
-        var (reader, read) = (ArchiveReader(try history(), after: Self.position(start)), [UInt64]())
+        var reader = ArchiveReader(try history(), after: Self.position(start))
+        var read = [UInt64]()
         _ = try reader.read { item in
             if case .end(let gtid) = item { read.append(gtid.sequence) }
             return true

@@ -34,7 +34,12 @@ import Testing
     @Test func `only some faults may be asked for`() {
         #expect(Set(faults(3, 10) { $0.only = ["kill-node/master"] }.map(\.name)) == ["kill-node/master"])
         #expect(Set(faults(3, 10) { $0.only = ["pause"] }.map(\.name)) == ["pause/master", "pause/slave"])
-        #expect(faults(3, 10) { ($0.only, $0.impossible) = (["partition"], [.partition]) }.isEmpty)
+        #expect(
+            faults(3, 10) {
+                $0.only = ["partition"]
+                $0.impossible = [.partition]
+            }.isEmpty
+        )
     }
 
     @Test func `pauses and partitions last longer than an election timeout`() {

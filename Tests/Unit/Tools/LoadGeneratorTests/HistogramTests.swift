@@ -41,7 +41,8 @@ import Testing
     }
 
     @Test func `two histograms add up`() {
-        var (first, second) = (Histogram(), Histogram())
+        var first = Histogram()
+        var second = Histogram()
         first.record(10)
         second.record(200)
         first.add(second)

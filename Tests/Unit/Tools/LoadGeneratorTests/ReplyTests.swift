@@ -73,7 +73,8 @@ private func packet(_ payload: [UInt8], sequence: UInt8 = 1) -> [UInt8] {
     }
 
     @Test func `a request is a line, or a packet with its length`() {
-        var (line, packet) = ([UInt8](), [UInt8]())
+        var line = [UInt8]()
+        var packet = [UInt8]()
         var workload = Workload(.fixed(sql: "SELECT 1"), table: "", seed: 1)
         Wire.text.append(to: &line) { workload.appendStatement(to: &$0) }
         Wire.mariadb.append(to: &packet) { workload.appendStatement(to: &$0) }
