@@ -33,7 +33,7 @@ struct StoreOptions: ParsableArguments {
     )
     var addressing: BackupSettings.Addressing?
 
-    var isGiven: Bool { endpoint ?? region ?? caFile != nil || addressing != nil }
+    var isGiven: Bool { endpoint != nil || region != nil || caFile != nil || addressing != nil }
 
     func apply(to settings: inout BackupSettings) {
         settings.endpoint = endpoint ?? settings.endpoint
@@ -56,7 +56,7 @@ struct RepositoryOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The file with the repository's key.", valueName: "file")) var keyFile: String?
     @OptionGroup var store: StoreOptions
 
-    var isGiven: Bool { repository ?? keyFile != nil || store.isGiven }
+    var isGiven: Bool { repository != nil || keyFile != nil || store.isGiven }
 
     /// The settings of this machine's node, as far as it has any.
     var node: NodeSettings {
@@ -144,7 +144,8 @@ struct TargetOptions: ParsableArguments {
         }
     }
 
-    var isGiven: Bool { to ?? toGtid ?? beforeGtid ?? history != nil || !skipGtid.isEmpty || !skipTable.isEmpty }
+    var hasEnd: Bool { to != nil || toGtid != nil || beforeGtid != nil }
+    var isGiven: Bool { hasEnd || history != nil || !skipGtid.isEmpty || !skipTable.isEmpty }
     var skipped: [GTID] { skipGtid.compactMap { GTID($0) } }
     var skippedTables: [QualifiedName] { skipTable.compactMap { try? parseTableName($0) } }
 
@@ -469,7 +470,7 @@ struct RestoreTableCommand: ParsableCommand {
 
     func validate() throws {
         guard (1...2).contains(words.count) else { throw ValidationError("Give one table or database.") }
-        guard moment.to ?? moment.toGtid ?? moment.beforeGtid != nil else {
+        guard moment.hasEnd else {
             throw ValidationError("Give --to, --to-gtid or --before-gtid.")
         }
     }

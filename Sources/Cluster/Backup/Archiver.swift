@@ -128,9 +128,9 @@ import ReplicationLog
         started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) {
             [self] gtid, event, isLast in
             buffer += event
-            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else {
-                return true
-            }
+            let wanted: Position = goal?.position ?? .start
+            let hasReachedGoal: Bool = isLast && Position(gtid) >= wanted
+            guard buffer.count >= Self.bufferBytesMax || hasReachedGoal else { return true }
             flushIfDue()
             return false
         } failed: { [self] reason in

@@ -240,8 +240,8 @@ package import Telemetry
         } then: { [self] history, review in
             // A master whose machine was reverted to a snapshot may have passed the archive's end with other
             // transactions.
-            let isInherited: Bool =
-                hasArchived || history.end == history.start || history.end <= delegate.inheritedLogEnd ?? history.end
+            let endsInInheritedLog: Bool = delegate.inheritedLogEnd.map { history.end <= $0 } ?? true
+            let isInherited: Bool = hasArchived || history.end == history.start || endsInInheritedLog
             let isInLog: Bool =
                 isInherited && history.end <= context.appliedPosition.value
                 && delegate.logHistory?.contradicts(history.end) != true
@@ -317,7 +317,8 @@ package import Telemetry
 
     private func drill() {
         guard let history = archive?.archiver.history else { return }
-        let ended: @LoopActor @Sendable (String?) -> Void = { [self] error in
+        let ended: @LoopActor @Sendable (StepResult) -> Void = { [self] result in
+            let error: String? = result.failure?.description
             machine.drillEnded(history: history.id, error: error, conditions)
             audit("drill", error)
         }
@@ -326,8 +327,11 @@ package import Telemetry
             delegate.send($0, to: $1, done: $2)
         } done: { [self] outcome in
             switch outcome {
-            case .ended(let error): ended(error)
-            case .noSlave: jobs.drill(history.id, access, job: BackupJobs.Job()) { ended($0?.description) }
+            case .ended(let result): ended(result)
+            case .noSlave:
+                jobs.drill(history.id, access, job: BackupJobs.Job()) { failure in
+                    ended(failure.map { .failure("\($0)") } ?? .succeeded)
+                }
             }
         }.askNextSlave()
     }

@@ -50,7 +50,8 @@ import Snapshots
 
     private func askNextDonor(after reason: String) {
         guard done != nil else { return }
-        guard !donors.isEmpty, case let donor = donors.removeFirst(), let address = NodeAddress(donor.address) else {
+        let donor: NodeStatus? = donors.isEmpty ? nil : donors.removeFirst()
+        guard let donor, let address = NodeAddress(donor.address) else {
             return done.take()?(.failure(OperationFailure(reason))) ?? ()
         }
         fetch = SnapshotFetch(context, from: donor, at: address, floor: history.start) { [history, environment] in

@@ -7,7 +7,7 @@ import EventLoop
     typealias Sender = @LoopActor (BackupRequest, NodeID, @escaping @LoopActor @Sendable (AdminReply?) -> Void) -> Void
 
     enum Outcome {
-        case ended(error: String?)
+        case ended(StepResult)
         /// No slave has taken the drill and stayed to its end.
         case noSlave
     }
@@ -52,8 +52,8 @@ import EventLoop
                 switch status {
                 case .running: poll(job, on: slave, unanswered: 0)
                 case .failed(BackupJobs.lostReason): askNextSlave()
-                case .failed(let reason): done(.ended(error: "on node \(slave), \(reason)"))
-                case .done: done(.ended(error: nil))
+                case .failed(let reason): done(.ended(.failure("on node \(slave), \(reason)")))
+                case .done: done(.ended(.succeeded))
                 }
             }
         }

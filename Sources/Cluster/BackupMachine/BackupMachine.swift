@@ -180,7 +180,9 @@ package struct BackupMachine: Sendable {
             retryBackoff.reset()
             // The oldest base backup is about to expire, and the next review must notice that.
             let secondAge: Int? = contents.baseTimes.dropFirst().first.map { conditions.now.seconds - $0.seconds }
-            if tidying.outcome == .done, secondAge ?? .min >= conditions.intervals.keepSeconds ?? .max {
+            if tidying.outcome == .done, let secondAge, let keepSeconds = conditions.intervals.keepSeconds,
+                secondAge >= keepSeconds
+            {
                 isSettled = false
             }
             scheduleReview(conditions)
@@ -291,7 +293,8 @@ package struct BackupMachine: Sendable {
             schedule.drillEnded(error: nil, at: drill)
         }
         // The listing may be older than a base backup that has ended since.
-        let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= schedule.lastBase?.seconds ?? 0 } ?? true
+        let lastBaseSeconds: Int = schedule.lastBase?.seconds ?? 0
+        let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= lastBaseSeconds } ?? true
         if !isTakingBase, isCurrent {
             schedule.lastBase = contents.baseTimes.last
             schedule.isOutdated = contents.isOutdated

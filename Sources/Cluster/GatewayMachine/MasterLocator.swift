@@ -126,8 +126,8 @@ package struct MasterLocator {
             guard link.heartbeat?.slot != nil, let other = link.statement, history.concerns(other),
                 !own.removed.contains(other.standing.uuid)
             else { return false }
-            return other.standing.promotion != promotion
-                && other.standing.servesSinceUnixMs ?? .max < promotion.atUnixMs
+            let servedBeforePromotion: Bool = other.standing.servesSinceUnixMs.map { $0 < promotion.atUnixMs } ?? false
+            return other.standing.promotion != promotion && servedBeforePromotion
         }?.key
     }
 

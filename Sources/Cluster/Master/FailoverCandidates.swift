@@ -14,8 +14,9 @@ package struct FailoverCandidates {
     /// The most up-to-date voter among the slaves that report a healthy state, and may take over without an operator.
     package var best: Member? {
         // During a takeover, a slave that lacks part of this node's log could depose this node but could not win.
+        let needed: Position = takeoverEnd ?? .start
         let able: [SlaveSummary] = voters.filter {
-            $0.state.isReplicating && $0.received >= takeoverEnd ?? .start && !$0.hasManualFailover
+            $0.state.isReplicating && $0.received >= needed && !$0.hasManualFailover
         }
         // A slave that differs is the last resort of a master that cannot stay.
         return mostUpToDate(of: able.filter { !$0.isDifferent }) ?? mostUpToDate(of: able)
@@ -113,7 +114,10 @@ package struct FailoverCandidates {
         slaves.filter { $0.hasMatchingLog && memberSet.member($0.member.id)?.kind == .voter }
     }
 
-    private func hasWantedSeries(_ slave: SlaveSummary) -> Bool { slave.series ?? series == series ?? slave.series }
+    private func hasWantedSeries(_ slave: SlaveSummary) -> Bool {
+        guard let series, let slaveSeries = slave.series else { return true }
+        return slaveSeries == series
+    }
 
     /// A slave of another series is the last resort.
     private func mostUpToDate(of slaves: [SlaveSummary]) -> Member? {

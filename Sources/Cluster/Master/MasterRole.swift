@@ -616,7 +616,8 @@ import SystemIO
         fields += throttle.statusFields
         let purge = context.replicationLog.binlogPurge
         fields += purge.statusFields
-        let left = otherDataNodes.filter { progress.received(by: $0.id) < purge.logStartsAfter ?? .start }
+        let logStart: Position = purge.logStartsAfter ?? .start
+        let left = otherDataNodes.filter { progress.received(by: $0.id) < logStart }
         if !left.isEmpty {
             fields.append(StatusField("binlog.too_short_for", left.map { "\($0.id)" }.joined(separator: ",")))
         }

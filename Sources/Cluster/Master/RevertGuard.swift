@@ -67,7 +67,7 @@ import SystemIO
         unstored[id] = nil
         return isAdmitted
             ? nil
-            : "this slave has a transaction \(SnapshotPolicy.unknownTransactionPhrase), because \(Self.advice(id))"
+            : "this slave has a transaction \(MissingLog.forkPhrase), because \(Self.advice(id))"
     }
 
     /// - Parameter rebuilding: the slaves whose data an operator has given up.

@@ -149,10 +149,11 @@ import SystemIO
         guard let member, member.uuid == hello.uuid, hello.address != advertisedAddress || host != peerHost,
             lastSeenMs(nowMs: nowMs) <= timeoutMs
         else { return nil }
-        if nowMs - (contest?.atMs ?? .min / 2) > Self.contestMsMax {
+        let isContestOpen: Bool = contest.map { nowMs - $0.atMs <= Self.contestMsMax } ?? false
+        if !isContestOpen {
             contest = (master.readIndexRounds.currentRound, nowMs)
         }
-        guard lastAck.lastHeartbeatNumber > contest?.heartbeat ?? .max else {
+        guard let contest, lastAck.lastHeartbeatNumber > contest.heartbeat else {
             return LinkRefusal(.notYet, "node \(member.id) still has another link")
         }
         master.context.log.logAndAudit(

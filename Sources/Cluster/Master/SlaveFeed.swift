@@ -71,7 +71,7 @@ package import ReplicationLog
     // MARK: From the journal
 
     private func readJournal(_ journal: Journal) {
-        guard (journal.index.startsAfter ?? journal.writtenPosition) <= shippedPosition else {
+        guard journal.startsAfter <= shippedPosition else {
             return startDedicatedReader()
         }
         // The slave's log is known to match the master's up to `shippedPosition`.
@@ -172,7 +172,7 @@ package import ReplicationLog
     }
 
     private func canLeaveDedicatedReader(_ position: Position) -> Bool {
-        if let journal { return (journal.index.startsAfter ?? journal.writtenPosition) <= position }
+        if let journal { return journal.startsAfter <= position }
         return fanout.firstBatchNumber(of: position) != nil
     }
 
@@ -181,7 +181,7 @@ package import ReplicationLog
         shippedPosition = last
         flowControl.write(frame)
         // Switch sources once the slave has reached the journal or the fanout.
-        if !isOpen, let journal, (journal.index.startsAfter ?? journal.writtenPosition) <= last {
+        if !isOpen, let journal, journal.startsAfter <= last {
             dedicatedReader?.close()
             readJournal(journal)
         } else if !isOpen, journal == nil, joinFanout() {

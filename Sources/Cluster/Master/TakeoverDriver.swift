@@ -68,7 +68,7 @@ import SystemIO
                 nowMs: beganMs
             )
         }
-        if let former = journal.state.writerSeries, former != context.database.series ?? former,
+        if let former = journal.state.writerSeries, let own = context.database.series, former != own,
             context.hasAutomaticFailover, !delegate.elections.wasChosen
         {
             wantedSeries = former
@@ -261,8 +261,8 @@ import SystemIO
     private func recordTermStart() {
         context.database.binlog.readEnd(
             scope.callback(self) { this, end in
-                let writers = this.journal.history.writersSinceLastWrite
-                let directory = this.context.replicationLog.binlogDirectory
+                let writers: Set<UInt32> = this.journal.history.writersSinceLastWrite
+                let directory: String = this.context.replicationLog.binlogDirectory
                 this.master.termStart = end.map {
                     TermStart(predecessors: writers, binlogDirectory: directory, coordinates: $0)
                 }

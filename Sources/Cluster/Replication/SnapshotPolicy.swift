@@ -18,20 +18,16 @@ package struct SnapshotPolicy: Sendable {
         /// The last transaction that the slave's database has executed.
         package var appliedPosition: Position
         package var masterPosition: Position
-        /// The reason that the master cannot send the next transactions, or nil if it can.
-        package var binlogMissingReason: String?
+        /// It is nil if the master can send the next transactions.
+        package var missingLog: MissingLog?
 
         package init(written: Position, applied: Position, master: Position, gone: String?) {
             self.journalEnd = written
             self.appliedPosition = applied
             self.masterPosition = master
-            self.binlogMissingReason = gone
+            self.missingLog = gone.map(MissingLog.init)
         }
     }
-
-    /// MariaDB's words for a GTID that a master has never logged. Its error 1236 also stands for a purged binlog, so
-    /// the text is matched.
-    package static let unknownTransactionPhrase: String = "which is not in the master's binlog"
 
     /// The maximum number of transactions that an empty slave replays.
     private let replayTransactionsMax: Int
@@ -39,8 +35,8 @@ package struct SnapshotPolicy: Sendable {
     package init(replaysMax: Int) { self.replayTransactionsMax = replaysMax }
 
     package func decide(_ facts: Inputs) -> Decision {
-        if let gone = facts.binlogMissingReason {
-            guard !gone.contains(Self.unknownTransactionPhrase) else { return .needsOperator(gone) }
+        if let missing = facts.missingLog {
+            guard missing.cause == .purged else { return .needsOperator(missing.reason) }
             // A snapshot would discard any transactions that the slave has beyond the master's position. Only an
             // operator may decide that.
             guard max(facts.appliedPosition, facts.journalEnd) < facts.masterPosition else {
@@ -51,7 +47,9 @@ package struct SnapshotPolicy: Sendable {
                     """
                 )
             }
-            return .snapshot("the master's binlog does not hold what comes after \(facts.journalEnd): \(gone)")
+            return .snapshot(
+                "the master's binlog does not hold what comes after \(facts.journalEnd): \(missing.reason)"
+            )
         }
         guard facts.journalEnd == .start, facts.appliedPosition == .start,
             facts.masterPosition.sequence > UInt64(replayTransactionsMax)

@@ -234,10 +234,13 @@ import Telemetry
     }
     package var stalenessMs: Int? { stalenessTracker.stalenessMs(nowMs: EventLoop.nowMs()) }
 
+    /// The end of the master's log, as its last heartbeat has reported it.
+    private var masterPosition: Position { link.lastHeartbeat?.position ?? .start }
+
     /// Returns this slave's lag, or nil if it has not caught up since it started. `told` is the lag according to the
     /// master, which can be too low because a master has no commit times from before its promotion.
     package func lagMs(told: Int?) -> Int? {
-        guard context.appliedPosition.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
+        guard context.appliedPosition.value < masterPosition else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickIntervalMs) }
     }
 
@@ -266,7 +269,7 @@ import Telemetry
         guard case .receiving = link.state else { return link.state.memberState }
         let behind =
             context.appliedPosition.value < replica.highestApplicablePosition
-            || journal.writtenPosition < (link.lastHeartbeat?.position ?? .start)
+            || journal.writtenPosition < masterPosition
         return behind ? .catchingUp : .streaming
     }
 
@@ -378,7 +381,7 @@ import Telemetry
                     what it has.
                     """
             }
-            let behind = context.appliedPosition.value < (link.lastHeartbeat?.position ?? .start)
+            let behind = context.appliedPosition.value < masterPosition
             return behind ? lagMessage : nil
         case .connecting, .away:
             return "This slave \(link.unreachableDescription); it serves what it has and tries again."

@@ -23,7 +23,10 @@ package struct ReplicaView: Sendable {
     }
 
     /// Whether the journal has everything that follows this position in the node's log.
-    func continues(from position: Position) -> Bool { (startsAfter ?? written) <= position && position <= written }
+    func continues(from position: Position) -> Bool {
+        let start: Position = startsAfter ?? written
+        return start <= position && position <= written
+    }
 }
 
 /// The two places in which a database records how far it is.

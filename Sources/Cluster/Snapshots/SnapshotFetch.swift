@@ -136,7 +136,8 @@ package import SlaveMachine
             }
             // A slave notices such a write only at its next check. It can apply nothing behind it, so its copy ends
             // with the write.
-            guard donor.role == .master || done.position.gtid?.serverID ?? 0 < WriterID.firstNonMasterServerID else {
+            let lastWriter: UInt32 = done.position.gtid?.serverID ?? 0
+            guard donor.role == .master || lastWriter < WriterID.firstNonMasterServerID else {
                 return fail("its copy ends with \(done.position), which somebody wrote past its node")
             }
             restore.finish(SnapshotSummary(bytes: done.bytes, digest: done.digest, position: done.position))

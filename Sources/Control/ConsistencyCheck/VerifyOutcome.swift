@@ -60,7 +60,7 @@ package struct VerifyOutcome {
                 isInScope(old.name)
                     && !unverified.contains {
                         ($0.node == old.node || $0.node == master || old.node == master)
-                            && ($0.name ?? old.name) == old.name
+                            && ($0.name == nil || $0.name == old.name)
                     }
             },
             found: Set(

@@ -25,7 +25,8 @@ enum VerifySelection {
         guard DefinitionName(entry: name) == nil else { return false }
         return switch self {
         case .requested(let scope):
-            (scope.database ?? name.database) == name.database && (scope.table == nil || scope.table == name.table)
+            (scope.database == nil || scope.database == name.database)
+                && (scope.table == nil || scope.table == name.table)
         case .scheduled(let first): first.map { name >= $0 } ?? true
         case .recheck(let names): names.contains(name)
         }

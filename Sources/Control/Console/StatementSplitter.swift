@@ -259,7 +259,8 @@ struct StatementSplitter {
 
     /// Scans one token at `offset` and returns the offset after it.
     private mutating func scanToken(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
-        if case let count = inertByteCount(line, offset), count > 0 {
+        let count: Int = inertByteCount(line, offset)
+        if count > 0 {
             let idle = line[offset..<offset + count]
             if idle.contains(where: { !$0.isBlank }) { recordContent() }
             appendToStatement(idle)

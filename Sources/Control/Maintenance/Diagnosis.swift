@@ -327,7 +327,8 @@ package struct Diagnosis: Sendable {
                 )
             }
         }
-        if let free = node.diskFreeBytes, facts[.isDiskLow] == 1 || free < facts[.fileBytes] ?? 0 {
+        let fileBytes: Int = facts[.fileBytes] ?? 0
+        if let free = node.diskFreeBytes, facts[.isDiskLow] == 1 || free < fileBytes {
             add(
                 "disk-space",
                 [id],

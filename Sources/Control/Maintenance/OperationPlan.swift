@@ -285,10 +285,11 @@ extension ClusterOverview {
     /// The master's series of MariaDB counts first, then health, then the site in which the master should stay, and
     /// then the applied position.
     func best(of nodes: [Member]) -> Member? {
+        let wantedSite: String? = preferredSite ?? master?.site
         func rank(_ node: Member) -> (Int, Int, Int, Position) {
             (
                 node.series == master?.series ? 1 : 0, node.problem == nil ? 1 : 0,
-                node.site == preferredSite ?? master?.site ? 1 : 0, node.applied ?? .start
+                node.site == wantedSite ? 1 : 0, node.applied ?? .start
             )
         }
         return nodes.max { rank($0) < rank($1) }
@@ -298,7 +299,8 @@ extension ClusterOverview {
         let master = try requiredMaster()
         let candidates = members.filter { !$0.isMaster && !$0.isWitness && $0.votes && $0.state?.isReplicating == true }
         func isOlder(_ node: Member, than other: Member) -> Bool {
-            node.series.map { $0 < other.series ?? $0 } ?? false
+            guard let series = node.series, let otherSeries = other.series else { return false }
+            return series < otherSeries
         }
         guard let target else {
             guard let best = best(of: candidates.filter { !isOlder($0, than: master) }) else {
@@ -344,7 +346,8 @@ extension ClusterOverview {
         guard node.votes else { return [] }
         let voters: Int = members.count(where: \.votes) - 1
         let copies: Int = (acks ?? .automatic).requiredCopies(voters: voters)
-        let isSynchronous: Bool = requiredCopies ?? 2 > 1 || node.isWitness
+        let needsSeveralCopies: Bool = requiredCopies.map { $0 > 1 } ?? true
+        let isSynchronous: Bool = needsSeveralCopies || node.isWitness
         var warnings: [String] = []
         if voters < 3 {
             warnings.append(

@@ -100,8 +100,9 @@ package struct UpgradePlan: Equatable, Sendable {
         )
     }
 
-    private var older: [Member] { nodes.filter { series[$0.id] ?? masterSeries < masterSeries } }
-    private var newer: [Member] { nodes.filter { series[$0.id] ?? masterSeries > masterSeries } }
+    private func presumedSeries(of node: Member) -> ServerSeries { series[node.id] ?? masterSeries }
+    private var older: [Member] { nodes.filter { presumedSeries(of: $0) < masterSeries } }
+    private var newer: [Member] { nodes.filter { presumedSeries(of: $0) > masterSeries } }
     private var isChosen: Bool { record.chosenSeries == masterSeries }
     /// The older node that could be master again.
     private var fallback: Member? { cluster.best(of: older.filter { $0.votes && $0.isWorking && $0.problem == nil }) }
@@ -134,8 +135,8 @@ package struct UpgradePlan: Equatable, Sendable {
         if let time = record.verifiedAt, record.verifiedSeries == series {
             standing.append("A verification found the nodes equal at \(time.text).")
         }
-        if let origin = facts.origins[master.id],
-            case let kept = series.values.max()?.changedDefaults(since: origin) ?? [], !kept.isEmpty
+        if let origin = facts.origins[master.id], let kept = series.values.max()?.changedDefaults(since: origin),
+            !kept.isEmpty
         {
             standing.append(
                 """
@@ -209,7 +210,8 @@ package struct UpgradePlan: Equatable, Sendable {
 
     private mutating func planStart() {
         guard let newest = ServerSeries.tested.last, masterSeries < newest else {
-            if record.verifiedSeries ?? series != series, nodes.count > 1 { steps = [.verify] }
+            let hasChangedSinceVerification: Bool = record.verifiedSeries != nil && record.verifiedSeries != series
+            if hasChangedSinceVerification, nodes.count > 1 { steps = [.verify] }
             return
         }
         steps = checks
@@ -217,9 +219,11 @@ package struct UpgradePlan: Equatable, Sendable {
     }
 
     private mutating func planMixed(_ facts: Facts) throws(Refusal) {
-        if let node = nodes.first(where: {
-            facts.origins[$0.id] ?? facts.origins[master.id] != facts.origins[master.id]
-        }) {
+        func hasOtherOrigin(_ node: Member) -> Bool {
+            guard let origin = facts.origins[node.id] else { return false }
+            return origin != facts.origins[master.id]
+        }
+        if let node = nodes.first(where: hasOtherOrigin) {
             throw Refusal(
                 reason:
                     """

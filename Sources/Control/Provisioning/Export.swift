@@ -106,9 +106,9 @@ package struct Export {
         guard let lock = try? NodeDirectory.acquireLock(data) else {
             throw CommandFailure("the node is running; stop the applications, then the slaves, and then the master")
         }
-        guard let installed = programs.series(), (try? SeriesRecord.series(of: database)) ?? installed == installed
-        else {
-            let needed: String = (try? SeriesRecord.series(of: database))?.description ?? "as it has last run"
+        let lastRun: ServerSeries? = try? SeriesRecord.series(of: database)
+        guard let installed = programs.series(), lastRun == nil || lastRun == installed else {
+            let needed: String = lastRun?.description ?? "as it has last run"
             throw CommandFailure(
                 """
                 nothing was changed, because the node needs MariaDB \(needed); install it, or name its mariadbd in \
@@ -202,7 +202,8 @@ package struct Export {
                 )
             }
         }
-        if try files.requiresTLS(), programs.series() ?? ServerSeries(0, 0) < ServerSeries(11, 4) {
+        let makesOwnCertificate: Bool = programs.series().map { $0 >= ServerSeries(11, 4) } ?? false
+        if try files.requiresTLS(), !makesOwnCertificate {
             notes.append("Some accounts require TLS, so add ssl_cert and ssl_key.")
         }
         if try !files.hasOwnAccounts() {

@@ -90,7 +90,8 @@ struct PeerDiscovery {
             )
         }
         guard status["first_start"] == nil else { return (.undecided, "it runs the first-start scripts") }
-        return status["members"] ?? "-" == "-" ? (.undecided, "it is starting") : (.member, "it is a member")
+        let members: String = status["members"] ?? "-"
+        return members == "-" ? (.undecided, "it is starting") : (.member, "it is a member")
     }
 }
 
@@ -124,7 +125,9 @@ private final class StatusResponder: Sendable {
 
     private func acceptUntilStopped() {
         while !isStopping.load(ordering: .sequentiallyConsistent) {
-            guard isReadable(listener), case let client = accept(listener, nil, nil), client >= 0 else { continue }
+            guard isReadable(listener) else { continue }
+            let client: Int32 = accept(listener, nil, nil)
+            guard client >= 0 else { continue }
             _ = fcntl(client, F_SETFL, O_NONBLOCK)
             try? serve(client)
             close(client)

@@ -23,7 +23,8 @@ package struct Restoration {
         /// Moves the repository into the cluster's configuration, as `ddbnode backup enable` would have stored it.
         mutating func takeRepository() -> ClusterConfiguration {
             var values: [String: String?] = [:]
-            for key in ClusterKeys.backupAccess where files[key]?.count ?? 0 <= ClusterKeys.fileBytesMax {
+            for key in ClusterKeys.backupAccess {
+                if let file = files[key], file.count > ClusterKeys.fileBytesMax { continue }
                 let text: String? = settings.removeValue(forKey: key).flatMap(Restoration.text(inJSON:))
                 if let value = files.removeValue(forKey: key).map(Base64.encode) ?? text { values[key] = value }
             }

@@ -92,7 +92,7 @@ package struct ServerTakeover {
         }
         let gateway: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(data)))
         guard let status = try? gateway.request(".status"), status["role"] == "gateway",
-            status["importing"] ?? "-" != "-"
+            let importing = status["importing"], importing != "-"
         else {
             throw CommandFailure(
                 """
@@ -111,10 +111,12 @@ package struct ServerTakeover {
             )
         }
         let master: NodeAddress? = status["master"]?.split(separator: "@").last.flatMap { NodeAddress(String($0)) }
-        guard let address = serverAddress ?? master.flatMap({ LocalNetwork.ownAddress(towards: $0.host) }),
-            case let place = NodeAddress(host: address, port: 0),
-            place.isNumeric, !place.isLoopback, !place.isWildcard, LocalNetwork.bindError(place) == nil
-        else {
+        func isReachable(_ host: String) -> Bool {
+            let place: NodeAddress = NodeAddress(host: host, port: 0)
+            return place.isNumeric && !place.isLoopback && !place.isWildcard && LocalNetwork.bindError(place) == nil
+        }
+        let address: String? = serverAddress ?? master.flatMap { LocalNetwork.ownAddress(towards: $0.host) }
+        guard let address, isReachable(address) else {
             throw CommandFailure(
                 "give the numeric address at which the nodes reach this server with --server-address",
                 .usage

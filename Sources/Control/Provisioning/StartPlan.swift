@@ -58,7 +58,9 @@ package struct StartPlan: Sendable {
     private static func ownAddress(_ settings: NodeSettings) throws(CommandFailure) -> NodeAddress {
         if let advertised = settings.advertisedAddress { return advertised }
         if let listen = settings.listenAddress, !listen.isWildcard { return listen }
-        let candidates = settings.peers.filter { $0.port == settings.listenAddress?.port ?? $0.port }
+        let candidates = settings.peers.filter {
+            settings.listenAddress == nil || $0.port == settings.listenAddress?.port
+        }
         let name = ProcessEnvironment.hostName.prefix { $0 != "." }
         var found = candidates.filter { !$0.isNumeric && $0.host.prefix { $0 != "." } == name }
         // A container's name may appear in DNS only after the container has started.

@@ -150,9 +150,10 @@ package struct TableComparison: Sendable {
         }
         var fullest = referenceNode
         var rows = wanted.rowCount
-        for node in differing where sums[node]?.rowCount ?? 0 > rows {
+        for node in differing {
+            guard let rowCount = sums[node]?.rowCount, rowCount > rows else { continue }
             fullest = node
-            rows = sums[node]?.rowCount ?? 0
+            rows = rowCount
         }
         pendingSteps.append(
             .narrow(DifferingRange(range: range, nodes: differing, rows: rows, nodeWithMostRows: fullest))

@@ -104,7 +104,8 @@ package enum EventSentences {
     }
 
     private static func filled(_ template: String, with details: [String: String]) -> String {
-        template.replacing(/\[([^{]*\{(\w+)\}[^\]]*)\]/) { details[String($0.2)] ?? "-" == "-" ? "" : $0.1 }.split(
+        func isMissing(_ name: Substring) -> Bool { [nil, "-"].contains(details[String(name)]) }
+        return template.replacing(/\[([^{]*\{(\w+)\}[^\]]*)\]/) { isMissing($0.2) ? "" : $0.1 }.split(
             omittingEmptySubsequences: false
         ) {
             $0 == "{" || $0 == "}"

@@ -87,8 +87,9 @@ package final class RowLoader: Sendable {
     )
         throws(OperationFailure)
     {
-        guard table.period.count == 2, case let (start, end) = (table.period[0].expression, table.period[1].expression)
-        else { return }
+        guard table.period.count == 2 else { return }
+        let start: String = table.period[0].expression
+        let end: String = table.period[1].expression
         let values: String = (["UNIX_TIMESTAMP(\(start))"] + table.columns.map(\.expression)).joined(separator: ",")
         let names: String = table.columns.map { Quoting.identifier($0.name) }.joined(separator: ",")
         defer { try? target.run("SET timestamp = DEFAULT") }

@@ -77,7 +77,7 @@ package struct RequiredSettings: Equatable {
             case .exactly(let wanted):
                 Self.canonical(found) == Self.canonical(wanted)
                     || Double(found) != nil && Double(found) == Double(wanted)
-            case .atLeast(let least): Int(found) ?? 0 >= least
+            case .atLeast(let least): Int(found).map { $0 >= least } == true
             }
         }
 

@@ -152,7 +152,7 @@ struct ServerSupervisor {
     private func prepareSeries(_ paths: ServerPaths) throws(MariaDBServerError) -> SeriesRecord? {
         guard let installed = MariaDBPrograms(server: options.program).series() else { return nil }
         onEvent(.seriesFound(installed))
-        if try SeriesRecord.series(of: paths.dataDirectory) ?? installed < installed {
+        if let lastRun = try SeriesRecord.series(of: paths.dataDirectory), lastRun < installed {
             let errors: [String] = try OptionCheck.evaluate(options.operatorSettings, program: options.program).errors
             guard errors.isEmpty else {
                 throw .startFailed(how: "refuses an option, so its files were not upgraded", lastLogLines: errors)

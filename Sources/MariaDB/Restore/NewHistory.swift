@@ -41,16 +41,18 @@ struct NewHistory {
             on: connection
         )
         var notes: [String] = try Self.endImport(on: connection) + Self.prepareEvents(on: connection)
-        if case let skipped = restored.plan.skipped.map(\.description), !skipped.isEmpty {
+        let skipped: [String] = restored.plan.skipped.map(\.description)
+        if !skipped.isEmpty {
             notes.append(
                 "The data lacks the changes of these skipped transactions: \(skipped.joined(separator: ", "))."
             )
         }
-        if case let count = try connection.rows("XA RECOVER").count, count > 0 {
+        let preparedCount: Int = try connection.rows("XA RECOVER").count
+        if preparedCount > 0 {
             notes.append(
                 """
-                Prepared XA transactions (\(count)) hold their locks until you commit or roll them back. XA RECOVER \
-                lists them.
+                Prepared XA transactions (\(preparedCount)) hold their locks until you commit or roll them back. XA \
+                RECOVER lists them.
                 """
             )
         }

@@ -231,10 +231,11 @@ struct RestoredObjects {
     mutating func addViews() throws(OperationFailure) {
         // A view needs the views that it reads, so the failed ones are repeated while any other succeeds.
         var views: [Definition] = listed.filter { $0.kind == .view }
-        while case let (count, omitted) = (views.count, omissions.count), count > 0 {
+        while !views.isEmpty {
+            let omitted: Int = omissions.count
             var failed: [Definition] = []
             for view in views where try !create(view, as: view.name, on: nil) { failed.append(view) }
-            guard failed.count < count else { return }
+            guard failed.count < views.count else { return }
             omissions.removeSubrange(omitted...)
             views = failed
         }

@@ -180,7 +180,8 @@ package struct SchemaIndex: Sendable {
         let nearby: Set<SchemaScope> =
             scope.name != nil ? [scope] : scope.database.map { byDatabase[$0.lowercased()] ?? [] } ?? Set(objects.keys)
         for object in nearby where object.kind == scope.kind {
-            if object.database == scope.database ?? object.database { set(object, to: nil) } else { invalidate(object) }
+            let isInScope: Bool = scope.database == nil || object.database == scope.database
+            if isInScope { set(object, to: nil) } else { invalidate(object) }
         }
         for object in found {
             set(

@@ -17,6 +17,9 @@ package struct NodeStatus: Hashable, Sendable {
     /// threshold.
     package static let healthyLagMsMax = 10_000
 
+    /// Whether the node's lag is known, and no health problem.
+    package var keepsUp: Bool { lagMs.map { $0 <= Self.healthyLagMsMax } ?? false }
+
     /// A message for the operator if the node is not working normally or lags too far, and otherwise nil.
     package var healthProblem: String? {
         guard state.isWorking else { return "Node \(id) at \(address) is \(state)." }

@@ -380,7 +380,7 @@ extension Node: BackupDelegate {
     var nodeStatuses: [NodeStatus] {
         let profiles: [NodeID: NodeProfile] = roles.current.master?.slaves.profiles ?? [:]
         let equal: [NodeStatus] = roles.nodes().filter { $0.id == context.id || !divergedNodes.contains($0.id) }
-        return equal.filter { profiles[$0.id]?.series ?? context.database.series == context.database.series }
+        return equal.filter { [nil, context.database.series].contains(profiles[$0.id]?.series) }
     }
     var liveMaster: NodeID? { roles.liveMaster }
 

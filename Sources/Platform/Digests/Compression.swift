@@ -39,8 +39,9 @@ package enum Compression {
     /// Decompresses the part of a binlog event that `log_bin_compress` has compressed.
     package static func inflatedEventPart(_ part: [UInt8]) -> [UInt8]? {
         // The first byte has the number of bytes of the plain length, which is big-endian.
-        guard let first = part.first, (0x81...0x84).contains(first), case let end = 1 + Int(first & 7), end < part.count
-        else { return nil }
+        guard let first = part.first, (0x81...0x84).contains(first) else { return nil }
+        let end: Int = 1 + Int(first & 7)
+        guard end < part.count else { return nil }
         let count: Int = part[1..<end].reduce(0) { $0 << 8 | Int($1) }
         return count < 1 << 30 ? inflated(Array(part[end...]), count: count) : nil
     }

@@ -230,7 +230,7 @@ extension DatabaseSettings {
     /// Whether the options switch the event scheduler on. The node starts it itself, and only while it is master.
     package var runsEvents: Bool { ["ON", "1", "TRUE"].contains(options["event_scheduler"]?.uppercased()) }
 
-    package var appliesInParallel: Bool { options["slave_parallel_threads"] ?? "0" != "0" }
+    package var appliesInParallel: Bool { ![nil, "0"].contains(options["slave_parallel_threads"]) }
 
     /// `max_allowed_packet` in bytes, if it is given.
     var maxAllowedPacketBytes: Int? {

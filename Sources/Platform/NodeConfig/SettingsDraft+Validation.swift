@@ -233,10 +233,9 @@ extension SettingsDraft {
         if isSpecified("cluster.secret"), isSpecified("cluster.secretFile") {
             return recordError("cluster.secretFile", "give either this or cluster.secret, not both")
         }
-        if let given = settings.cluster.secret, case let trimmed = Secret(trimming: given.bytes),
-            trimmed.bytes.count >= 16
-        {
-            settings.cluster.secret = trimmed
+        if let given = settings.cluster.secret {
+            let trimmed: Secret = Secret(trimming: given.bytes)
+            if trimmed.bytes.count >= 16 { settings.cluster.secret = trimmed }
         }
         if let path = settings.cluster.secretFile {
             settings.cluster.secret = readSecret(from: path, for: "cluster.secretFile", bytesMin: 16)

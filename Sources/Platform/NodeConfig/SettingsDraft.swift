@@ -196,7 +196,8 @@ extension SettingsDraft {
     /// Gives each key that is still unset the cluster's value, or else that of the section `defaults`.
     mutating func applyLowerLayers(cluster: [String: String]) {
         let repository: String? = cluster[ClusterKeys.repository]
-        let usesRepository: Bool = repository != nil && settings.backup.repository ?? repository == repository
+        let hasOtherRepository: Bool = settings.backup.repository != nil && settings.backup.repository != repository
+        let usesRepository: Bool = repository != nil && !hasOtherRepository
         for key in SettingKey.all where !isSpecified(key.path) && key.path != SettingKey.optionsPath {
             let isAccess: Bool = ClusterKeys.backupAccess.contains(key.path)
             let isShared: Bool =

@@ -109,7 +109,8 @@ package struct LineLogHandler: LogHandler {
     init(json: Bool) { self.json = json }
 
     package static func isEnabled(_ level: Logger.Level) -> Bool {
-        (Logger.Level.allCases.firstIndex(of: level) ?? 0) >= Self.minimumLevelIndex.load(ordering: .relaxed)
+        let index: Int = Logger.Level.allCases.firstIndex(of: level) ?? 0
+        return index >= Self.minimumLevelIndex.load(ordering: .relaxed)
     }
 
     package subscript(metadataKey key: String) -> Logger.Metadata.Value? {

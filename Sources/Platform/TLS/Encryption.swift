@@ -92,7 +92,8 @@ package final class Encryption: Sendable {
             channel.onTLSFailure = { [weak self, fallbackDurationMs] in
                 let nowMs: Int = EventLoop.nowMs()
                 self?.fallbacksByAddress.withLock { fallbacks in
-                    let isOld: Bool = index > 0 && fallbacks[address]?.untilMs ?? 0 <= nowMs
+                    let untilMs: Int = fallbacks[address]?.untilMs ?? 0
+                    let isOld: Bool = index > 0 && untilMs <= nowMs
                     fallbacks[address] = isOld ? nil : ((index + 1) % methods.count, nowMs + fallbackDurationMs)
                 }
             }

@@ -189,7 +189,8 @@ package struct ApplyPlanner: Sendable {
         // After a reconnect, the applier may still have logging off.
         let isUncertain =
             options.omitsBinlog && (isLogging == nil || !mustLog && stepsSinceSwitch > Self.stepsPerSwitch)
-        guard let lastSent, isUncertain || mustLog != isLogging ?? true else { return }
+        let isPresumedLogging: Bool = isLogging ?? true
+        guard let lastSent, isUncertain || mustLog != isPresumedLogging else { return }
         isLogging = mustLog
         stepsSinceSwitch = 0
         // A replica accepts a statement only after a GTID. Repeating the previous one leaves its position unchanged.

@@ -21,7 +21,7 @@ package struct ChangedRows {
     package var bulkChanges: [TableMap.Name: Int] {
         guard maps.contains(where: { $0.count > 0 }) else { return [:] }
         return Dictionary(maps.map { ($0.map.name, $0.count) }, uniquingKeysWith: +).filter {
-            $0.value >= limits[$0.key] ?? Self.defaultLimit
+            $0.value >= limits[$0.key, default: Self.defaultLimit]
         }
     }
 

@@ -25,9 +25,10 @@ struct TransactionMerger {
     /// Adds the transaction whose events have these ranges. Returns false, and changes nothing, if it cannot be merged.
     mutating func add(_ first: GTIDEvent, events: [Range<Int>]) -> Bool {
         let body = events.dropFirst().dropLast()
-        guard first.changesOnlyTransactionalRows, lastGTID?.serverID ?? first.gtid.serverID == first.gtid.serverID,
+        let hasSameWriter: Bool = lastGTID == nil || lastGTID?.serverID == first.gtid.serverID
+        guard first.changesOnlyTransactionalRows, hasSameWriter,
             let gtid = events.first, let commit = events.last, type(of: commit) == .xid, body.allSatisfy(isAllowed),
-            let last = body.last, (rowFlags(last) ?? 0) & RowEvent.statementEndFlag != 0
+            let last = body.last, let flags = rowFlags(last), flags & RowEvent.statementEndFlag != 0
         else { return false }
         for range in body where type(of: range) != .annotateRows { statementEvents.append(range) }
         count = count + 1

@@ -25,9 +25,9 @@ package enum Packet {
 
     /// Returns the first packet's payload, if it is complete, not empty, and does not continue in another packet.
     package static func leadingPayload(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard bytes.count > headerBytes, case let length = length(in: bytes, at: 0), length > 0,
-            length < payloadBytesMax, length <= bytes.count - headerBytes
-        else { return nil }
+        guard bytes.count > headerBytes else { return nil }
+        let length: Int = length(in: bytes, at: 0)
+        guard length > 0, length < payloadBytesMax, length <= bytes.count - headerBytes else { return nil }
         return UnsafeRawBufferPointer(rebasing: bytes[headerBytes..<headerBytes + length])
     }
 }

@@ -89,15 +89,18 @@ private struct ParsingValues: Sendable, Equatable {
             if Self.fragmentsByFlag[flag].map({ Self.text(sql, containsAny: $0) }) ?? true { return "sql_mode" }
         }
         let initialCharset: String = login.charset ?? "utf8mb4"
-        if clientCharset ?? initialCharset != earlier.clientCharset ?? initialCharset,
-            sql.contains(where: { $0 >= 0x80 })
-        {
+        func hasChanged<Value: Equatable>(_ setting: KeyPath<Self, Value?>, initially initial: Value) -> Bool {
+            let now: Value = self[keyPath: setting] ?? initial
+            let before: Value = earlier[keyPath: setting] ?? initial
+            return now != before
+        }
+        if hasChanged(\.clientCharset, initially: initialCharset), sql.contains(where: { $0 >= 0x80 }) {
             return "character_set_client"
         }
         let initialCollation: [UInt8] = Array((login.collation ?? "").utf8)
         let haveLiteralsChanged: Bool =
-            connectionCharset ?? initialCharset != earlier.connectionCharset ?? initialCharset
-            || collationSQL ?? initialCollation != earlier.collationSQL ?? initialCollation
+            hasChanged(\.connectionCharset, initially: initialCharset)
+            || hasChanged(\.collationSQL, initially: initialCollation)
         return haveLiteralsChanged && Self.text(sql, containsAny: Self.quotes) ? "collation_connection" : nil
     }
 

@@ -270,9 +270,8 @@ package struct ReplicaSession: Sendable {
             do {
                 let value = try value(of: assignment.value)
                 let isNew = userVariables[assignment.name] == nil
-                guard !isNew || userVariables.count < Self.variablesMax,
-                    (value?.utf8.count ?? 0) <= Self.variableBytesMax
-                else {
+                let byteCount: Int = value?.utf8.count ?? 0
+                guard !isNew || userVariables.count < Self.variablesMax, byteCount <= Self.variableBytesMax else {
                     return Self.sendError(
                         1041,
                         "HY000",

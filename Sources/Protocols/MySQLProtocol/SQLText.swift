@@ -30,7 +30,8 @@ package enum SQLText {
             return Array("``*/ an ambiguous backquote in a name".utf8)
         }
         // If the closing backquote is read as part of a character, the one in the SQL comment closes the name.
-        let end = name.last ?? 0 >= 0x80 ? "`/*`*/" : "`"
+        let endsOutsideASCII: Bool = name.last.map { $0 >= 0x80 } ?? false
+        let end: String = endsOutsideASCII ? "`/*`*/" : "`"
         return [quote] + name.flatMap { $0 == quote ? [quote, quote] : [$0] } + end.utf8
     }
 }

@@ -12,9 +12,9 @@ package struct SessionKill: Equatable, Codable, Sendable {
         case foreign
         case done
 
-        package static func < (a: Outcome, b: Outcome) -> Bool {
-            (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0)
-        }
+        private var rank: Int { Self.allCases.firstIndex(of: self) ?? 0 }
+
+        package static func < (a: Outcome, b: Outcome) -> Bool { a.rank < b.rank }
     }
 
     package let targetConnectionID: UInt32

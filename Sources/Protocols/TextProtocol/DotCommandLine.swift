@@ -146,8 +146,9 @@ enum DotCommandLine: Equatable {
     private static let messageBytesMax: Int = 256 << 10
 
     private static func parseAction(_ name: String, _ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let action = words.next(), case let message = words.next() ?? "",
-            message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
+        guard let action = words.next() else { return nil }
+        let message: String = words.next() ?? ""
+        guard message.utf8.count <= (name == ".config" ? messageBytesMax : 4000),
             let request = AdminRequest(dotCommand: name, action: action, message: message)
         else { return nil }
         return words.commandIfAtEnd(.admin(.released(request, line: "\(name) \(action) \(message)")))

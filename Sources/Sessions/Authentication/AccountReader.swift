@@ -16,7 +16,8 @@ struct AccountDefinition: Equatable {
     /// A nil entry says that the account is unlocked again.
     func changes(since old: AccountDefinition?, mayHaveChanged: Bool) -> [WatchedAccount.Change?] {
         guard exists else { return [.dropped] }
-        var changes: [WatchedAccount.Change?] = isLocked == (old?.isLocked ?? false) ? [] : [isLocked ? .locked : nil]
+        let wasLocked: Bool = old?.isLocked ?? false
+        var changes: [WatchedAccount.Change?] = isLocked == wasLocked ? [] : [isLocked ? .locked : nil]
         if let old, old.credentials != credentials { changes.append(.password) }
         if old.map({ $0.privileges != privileges }) ?? mayHaveChanged { changes.append(.privileges) }
         return changes

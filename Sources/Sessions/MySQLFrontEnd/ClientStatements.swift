@@ -47,7 +47,7 @@ final class ClientStatement {
             unparsedExecution = bytes
         }
         // Servers support only the read-only cursor type.
-        if (payload.first ?? 0) > 1 { bytes[0] &= 1 }
+        if let cursorType = payload.first, cursorType > 1 { bytes[0] &= 1 }
         return StatementValues(
             .one,
             payload: bytes,

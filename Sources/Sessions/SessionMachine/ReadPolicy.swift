@@ -48,7 +48,8 @@ package struct ReadPolicy {
 
     /// Returns an error if data of this age exceeds `maxStalenessMs`. An unknown age exceeds any limit.
     func stalenessError(_ stalenessMs: Int?) -> ReplyError? {
-        guard let limit = maxStalenessMs, stalenessMs ?? .max > limit else { return nil }
+        guard let limit = maxStalenessMs else { return nil }
+        if let stalenessMs, stalenessMs <= limit { return nil }
         let reason = stalenessMs.map { "its data may be \($0) ms old" } ?? "it has not heard from its master yet"
         return ReplyError(
             .staleRead,

@@ -102,8 +102,8 @@ struct SessionGate {
 
     private func rewrite(_ statement: Statement) -> [UInt8]? {
         guard statement.classification.mayNeedRewriting else { return nil }
-        let sql = statement.sql
-        let kind = statement.classification
+        let sql: [UInt8] = statement.sql
+        let kind: Classification = statement.classification
         // The node's connections allow several statements, so the client would get a result that it does not expect.
         if let end = kind.semicolonBeforeComment, scope.state.isDriverClient, !scope.state.allowsMultipleStatements {
             return Array(sql[..<end])

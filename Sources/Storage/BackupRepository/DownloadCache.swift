@@ -17,7 +17,7 @@ package struct DownloadCache: Sendable {
     func object(_ name: String) -> [UInt8]? { try? FileIO.readAll(path(name), bytesMax: objectBytesMax) }
 
     func keep(_ object: [UInt8], as name: String) {
-        guard FileTree.freeBytes(in: directory) ?? 0 > reserveBytes + object.count else { return }
+        guard let freeBytes = FileTree.freeBytes(in: directory), freeBytes > reserveBytes + object.count else { return }
         try? FileIO.write(object, toFile: path(name))
     }
 }

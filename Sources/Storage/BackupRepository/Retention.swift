@@ -27,7 +27,8 @@ struct Retention {
     }
 
     mutating func expire(_ history: History, bases: [History.Base], before cutoff: Moment) throws(OperationFailure) {
-        guard let index = Self.oldestNeeded(of: bases, cutoff: cutoff), case let base = bases[index] else { return }
+        guard let index = Self.oldestNeeded(of: bases, cutoff: cutoff) else { return }
+        let base: History.Base = bases[index]
         if let finished, finished.base == base.name, cutoff <= finished.until { return }
         try expireBases(history, bases, keepingFrom: index, cutoff: cutoff)
         try expireSegments(history, covering: base)

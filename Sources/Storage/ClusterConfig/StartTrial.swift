@@ -53,9 +53,9 @@ package struct StartTrial: Sendable {
 
     /// Returns the failure of the previous start, if the cluster still has one of its values.
     package func failure(in configuration: ClusterConfiguration) -> Failure? {
-        guard let failure, case let keys = failure.keys.filter({ configuration[$0] == failure.tried[$0] }),
-            !keys.isEmpty
-        else { return nil }
+        guard let failure else { return nil }
+        let keys: [String] = failure.keys.filter { configuration[$0] == failure.tried[$0] }
+        guard !keys.isEmpty else { return nil }
         return Failure(reason: failure.reason, keys: keys, tried: failure.tried)
     }
 

@@ -51,9 +51,9 @@ struct NetworkCommand: ParsableCommand {
         while monotonicNs() < endNs, !EarlyEnd.isWanted {
             try poller.wait(untilNs: paths.reduce(endNs) { min($0, $1.oldest?.dueNs ?? endNs) }) { ready in
                 let count: Int = read(devices[ready.token], &buffer, buffer.count)
-                guard count >= 20, buffer[0] >> 4 == 4, case let target = Int(buffer[19]) - 1,
-                    devices.indices.contains(target)
-                else { return }
+                guard count >= 20, buffer[0] >> 4 == 4 else { return }
+                let target: Int = Int(buffer[19]) - 1
+                guard devices.indices.contains(target) else { return }
                 let isFar: Bool = max(target, ready.token) == devices.count - 1 && Self.isFar.load(ordering: .relaxed)
                 let dueNs: UInt64 = monotonicNs() + nanoseconds((isFar ? farMs : nearMs) / 2000)
                 guard paths[isFar ? 1 : 0].count < Self.queuedCountMax else { return }

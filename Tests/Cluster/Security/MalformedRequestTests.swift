@@ -251,8 +251,11 @@ extension LongTier {
         private static func answer(_ descriptor: Int32) -> [UInt8] {
             var all: [UInt8] = []
             var chunk = [UInt8](repeating: 0, count: 65536)
-            while case let count = recv(descriptor, &chunk, chunk.count, 0), count > 0 { all += chunk.prefix(count) }
-            return all
+            while true {
+                let count = recv(descriptor, &chunk, chunk.count, 0)
+                guard count > 0 else { return all }
+                all += chunk.prefix(count)
+            }
         }
 
         private static var response: HandshakeResponse {

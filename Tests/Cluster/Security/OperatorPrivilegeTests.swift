@@ -110,7 +110,8 @@ extension LongTier {
 
         private func requirePassed(_ client: Client, _ isMaster: Bool, _ user: String) throws {
             for (command, onMaster, onSlave) in Self.passed {
-                guard case let code = isMaster ? onMaster : onSlave, !code.isEmpty else { continue }
+                let code = isMaster ? onMaster : onSlave
+                guard !code.isEmpty else { continue }
                 let reply = try client.run(command)
                 #expect(reply.error?.code == code, "\(user): \(command): \(reply.explanation)")
             }

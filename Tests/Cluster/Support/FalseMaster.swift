@@ -24,7 +24,9 @@ final class FalseMaster: Sendable {
             throw NotInTime(description: "cannot listen on \(port): \(errno)")
         }
         DispatchQueue(label: "false master").async {
-            while case let peer = accept(listener, nil, nil), peer >= 0 {
+            while true {
+                let peer = accept(listener, nil, nil)
+                guard peer >= 0 else { break }
                 Self.talk(peer, answer, more, link)
                 close(peer)
             }

@@ -53,7 +53,11 @@ final class LinkProxy: Sendable {
             throw NotInTime(description: "cannot listen on \(port): \(errno)")
         }
         DispatchQueue(label: "proxy").async { [self] in
-            while case let near = accept(listener, nil, nil), near >= 0 { join(near) }
+            while true {
+                let near = accept(listener, nil, nil)
+                guard near >= 0 else { break }
+                join(near)
+            }
             close(listener)
         }
     }

@@ -14,7 +14,7 @@ extension Processes {
     @discardableResult static func shell(_ command: String) -> Ended {
         guard let pipe = popen("exec 2>&1 </dev/null; " + command, "r") else { return Ended(output: "", code: -1) }
         var bytes: [UInt8] = []
-        while case let byte = getc(pipe), byte != EOF { bytes.append(UInt8(truncatingIfNeeded: byte)) }
+        while let byte = UInt8(exactly: getc(pipe)) { bytes.append(byte) }
         let status = pclose(pipe)
         return Ended(
             output: String(decoding: bytes, as: UTF8.self),

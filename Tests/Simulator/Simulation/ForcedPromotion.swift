@@ -84,7 +84,8 @@ extension SimulatedCluster {
                 checker.report("\(node.name) has acknowledged writes, and gives way to a side that has none")
             }
             // The two sides read their clocks one message apart.
-            if winner.firstServedUs ?? .max > forced.atUs + weather.delayUs.upperBound + 1000 {
+            let firstServedUs: Int = winner.firstServedUs ?? .max
+            if firstServedUs > forced.atUs + weather.delayUs.upperBound + 1000 {
                 checker.report(
                     """
                     \(node.name) has acknowledged writes, and gives way to \(winner.name), which has not served \

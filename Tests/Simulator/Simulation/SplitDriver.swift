@@ -89,9 +89,11 @@ extension SimulatedNode {
     /// Whether the node has made a write of its own and not stored that yet. After a restart, it must take that write
     /// for a client's.
     var hasUnrecordedWrite: Bool {
-        log.entries.contains {
-            $0.value < 0 && $0.position.gtid?.epoch ?? .first >= side.split?.firstEpoch ?? .first
-                && $0.position > folder.unwrittenThrough ?? .start
+        let firstEpoch: Epoch = side.split?.firstEpoch ?? .first
+        let recorded: Position = folder.unwrittenThrough ?? .start
+        return log.entries.contains { entry in
+            let epoch: Epoch = entry.position.gtid?.epoch ?? .first
+            return entry.value < 0 && epoch >= firstEpoch && entry.position > recorded
         }
     }
 

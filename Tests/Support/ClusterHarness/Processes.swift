@@ -58,7 +58,7 @@ package enum Files {
         guard let file = fopen(path, "r") else { return nil }
         defer { fclose(file) }
         var bytes: [UInt8] = []
-        while case let byte = getc(file), byte != EOF { bytes.append(UInt8(truncatingIfNeeded: byte)) }
+        while let byte = UInt8(exactly: getc(file)) { bytes.append(byte) }
         return bytes
     }
 

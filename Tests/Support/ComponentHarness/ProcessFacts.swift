@@ -30,7 +30,11 @@ package enum ProcessFacts {
         guard let pipe = popen("exec 2>&1; " + command, "r") else { return ("", -1) }
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 1 << 16)
-        while case let count = fread(&chunk, 1, chunk.count, pipe), count > 0 { bytes += chunk[..<count] }
+        while true {
+            let count = fread(&chunk, 1, chunk.count, pipe)
+            guard count > 0 else { break }
+            bytes += chunk[..<count]
+        }
         return (String(decoding: bytes, as: UTF8.self), pclose(pipe))
     }
 }

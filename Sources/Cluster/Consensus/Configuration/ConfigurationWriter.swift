@@ -126,7 +126,10 @@ package struct ConfigurationWriter: Sendable {
 
     /// Makes a change that needs no validation and no answer. It is dropped during the reading.
     package mutating func amend(_ view: View, _ change: (ClusterConfiguration) -> ClusterConfiguration) -> [Action] {
-        if isReady, case let new = change(draft), new.isWithinLimits { draft = new }
+        if isReady {
+            let new: ClusterConfiguration = change(draft)
+            if new.isWithinLimits { draft = new }
+        }
         return advance(view)
     }
 
@@ -189,7 +192,8 @@ package struct ConfigurationWriter: Sendable {
     private mutating func examine(_ copy: ClusterConfiguration) {
         if !copy.isStamped {
             // The copy comes from release 0.3.0, where any node may have had the only copy of a change.
-            if case let merged = draft.merging(copy), merged.isWithinLimits { draft = merged }
+            let merged: ClusterConfiguration = draft.merging(copy)
+            if merged.isWithinLimits { draft = merged }
         } else if let doubtedBase, copy.stamp > doubtedBase, !isReady || copy.stamp.epoch < epoch {
             let unstamped: ClusterConfiguration? = draft.isStamped ? nil : draft
             self.doubtedBase = copy.stamp
@@ -265,8 +269,9 @@ package struct ConfigurationWriter: Sendable {
     private mutating func contact(_ node: NodeID, nowMs: Int) -> Action? {
         let peer: Peer = peers[node] ?? Peer()
         let mustRead: Bool = peer.stamp == nil && doubtedBase != nil
-        guard !peer.isBeingAsked, nowMs >= peer.retryAtMs ?? .min, mustRead || isReady && peer.stamp != document.stamp
-        else { return nil }
+        let mustSend: Bool = isReady && peer.stamp != document.stamp
+        let awaitsRetry: Bool = peer.retryAtMs.map { nowMs < $0 } ?? false
+        guard !peer.isBeingAsked, !awaitsRetry, mustRead || mustSend else { return nil }
         peers[node, default: Peer()].isBeingAsked = true
         return mustRead ? .read(node) : .send(node, document)
     }

@@ -38,7 +38,8 @@ package struct DatabaseHealthCheck: Sendable {
         unansweredTicks = isAnswered ? 0 : unansweredTicks + 1
         self.freeBytes = freeBytes
         let limit = lowDiskTicks > 0 ? Self.diskRecoveredAtBytes : Self.diskFullBelowBytes
-        lowDiskTicks = (freeBytes ?? .max) < limit ? lowDiskTicks + 1 : 0
+        let isDiskLow: Bool = freeBytes.map { $0 < limit } ?? false
+        lowDiskTicks = isDiskLow ? lowDiskTicks + 1 : 0
     }
 
     /// The current problem, or nil if there is none. An unresponsive database takes precedence over a full disk.
@@ -70,6 +71,7 @@ package struct DiskSpace: Equatable, Sendable {
     /// Whether to warn an operator about low disk space. `freeBytesMin` defaults to a tenth of the disk, but at most 10
     /// GiB.
     package func isLow(freeBytesMin: Int?) -> Bool {
-        freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30)
+        let threshold: UInt64 = freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30)
+        return freeBytes < threshold
     }
 }

@@ -48,7 +48,7 @@ extension MemberSet {
         if let leader = answers.first(where: { $0.isLeader && $0.epoch >= epoch }) {
             return .refused(.masterExists(by: leader.id))
         }
-        let best = answers.filter { dataVoters.contains($0.id) }.max { ($0.logEnd ?? .start) < ($1.logEnd ?? .start) }
+        let best = answers.filter { dataVoters.contains($0.id) }.mostAdvanced
         if let best, let theirs = best.logEnd, standing.logEnd < theirs { return .refused(.logBehind(best.id, theirs)) }
         let isShort = standing.hasLostAckedEntries || nodeWithLostWrites(standing, answers) != nil
         if isShort, !isForced { return .refused(.acknowledgedWriteMissing) }
@@ -63,9 +63,7 @@ extension MemberSet {
             )
         ).union([own])
         let isSafe = !isShort && !isNonVoter && holdEveryAcknowledgedWrite(still, copies: copies)
-        let bestCopy: PeerStatus? = answers.filter { nonVoters.contains($0.id) }.max {
-            ($0.logEnd ?? .start) < ($1.logEnd ?? .start)
-        }
+        let bestCopy: PeerStatus? = answers.filter { nonVoters.contains($0.id) }.mostAdvanced
         if !isSafe, isForced, let bestCopy, let theirs = bestCopy.logEnd, standing.logEnd < theirs {
             return .refused(.logBehind(bestCopy.id, theirs))
         }
@@ -84,6 +82,17 @@ extension MemberSet {
     /// Returns a node that lost the end of its log and had acknowledged more than the candidate has, or nil if there is
     /// none.
     package func nodeWithLostWrites(_ standing: VoterState, _ answers: [PeerStatus]) -> NodeID? {
-        answers.first { dataVoters.contains($0.id) && standing.logEnd < $0.acknowledgedLogEnd ?? .start }?.id
+        answers.first { answer in
+            guard dataVoters.contains(answer.id), let acknowledged = answer.acknowledgedLogEnd else { return false }
+            return standing.logEnd < acknowledged
+        }?.id
+    }
+}
+
+extension [PeerStatus] {
+    /// The node with the longest log. An unknown log counts as empty.
+    fileprivate var mostAdvanced: PeerStatus? {
+        func end(_ status: PeerStatus) -> LogEnd { status.logEnd ?? .start }
+        return self.max { end($0) < end($1) }
     }
 }

@@ -42,7 +42,8 @@ package struct QuorumTracker: Sendable {
     /// A slave durably stores this master's log up to `position`. Call this only after the two logs were matched,
     /// because positions are compared by sequence number alone.
     package mutating func acked(by node: NodeID, to position: Position) -> Bool {
-        guard (acked[node] ?? .start) < position else { return false }
+        let former: Position = acked[node] ?? .start
+        guard former < position else { return false }
         acked[node] = position
         return advanceWatermark()
     }

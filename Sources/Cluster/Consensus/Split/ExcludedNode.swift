@@ -64,7 +64,8 @@ package struct ExcludedNode: Sendable {
     /// - Parameter list: The forced side's member list.
     package func decide(_ claim: SplitClaim, _ split: Split, _ list: MemberList) -> SplitVerdict {
         let common: UInt64 = commonSequence(claim)
-        let theyWrote: Bool = claim.lastWrite ?? 0 > common
+        func isAfterFork(_ sequence: UInt64?) -> Bool { sequence.map { $0 > common } ?? false }
+        let theyWrote: Bool = isAfterFork(claim.lastWrite)
         let weWrote: Bool = hasWrites(missingFrom: claim, split)
         // The winner's epoch must be the later one, so that its votes, lists and entries prevail over all that the
         // loser has sent.
@@ -81,13 +82,13 @@ package struct ExcludedNode: Sendable {
                 // wins.
                 let isLater: Bool =
                     (rival.split.beganAtUnixMs, rival.split.id.serverID) > (split.beganAtUnixMs, split.id.serverID)
-                let hasWritten: Bool = rival.lastWrite ?? 0 > common
+                let hasWritten: Bool = isAfterFork(rival.lastWrite)
                 if theyWrote { return hasWritten && isLater ? .wait : join }
                 return leader.isWorking && (hasWritten || isLater) ? .yieldIfUnwritten : .wait
             }
             if !theyWrote, leader.isWorking { return .yieldIfUnwritten }
             if let servedMs = leader.servedMs, let ageMs = claim.ageMs, servedMs >= ageMs,
-                leader.lastClientCommit?.sequence ?? 0 > common
+                isAfterFork(leader.lastClientCommit?.sequence)
             {
                 return leader.isWorking ? .yield : .wait
             }

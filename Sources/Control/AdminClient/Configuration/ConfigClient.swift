@@ -81,7 +81,7 @@ package struct ConfigClient {
         guard case .history(let all) = try client.send(.config(.history), to: newestNode) else {
             throw .malformedReply(of: newestNode)
         }
-        let changes: [ClusterConfiguration.Change] = all.filter { $0.key == key ?? $0.key }.suffix(limit)
+        let changes: [ClusterConfiguration.Change] = all.filter { key == nil || $0.key == key }.suffix(limit)
         let rows: [[String?]] = changes.map { [$0.time.text, $0.key, $0.value, $0.formerValue, $0.command, $0.author] }
         let names: [String] = ["time", "key", "value", "former_value", "command", "by"]
         terminal.result(

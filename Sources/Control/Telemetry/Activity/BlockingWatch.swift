@@ -56,7 +56,8 @@ package struct BlockingWatch: Sendable {
             graceMs > 0 && !$0.isBlockerGuessed && nowMs - (queuedSinceMs[$0.connection] ?? nowMs) >= graceMs
         }
         return overdue.compactMap(rows.blocker).filter {
-            $0.session != nil && !$0.isDDL && $0.transactionMs ?? $0.elapsedMs >= graceMs
+            let ageMs: Int = $0.transactionMs ?? $0.elapsedMs
+            return $0.session != nil && !$0.isDDL && ageMs >= graceMs
         }
     }
 }

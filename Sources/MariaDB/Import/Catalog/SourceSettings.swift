@@ -92,7 +92,11 @@ struct SourceSettings {
         for name in ["wait_timeout", "interactive_timeout"] { ours[name] = "28800" }
         return ours.filter { name, value in
             guard names.contains(name), let wanted = values[name] else { return false }
-            if name == "max_allowed_packet" { return Int(wanted) ?? 0 > Int(value) ?? 0 }
+            if name == "max_allowed_packet" {
+                let wantedBytes: Int = Int(wanted) ?? 0
+                let ownBytes: Int = Int(value) ?? 0
+                return wantedBytes > ownBytes
+            }
             return Set(wanted.split(separator: ",")) != Set(value.split(separator: ","))
         }
     }

@@ -64,7 +64,7 @@ struct AccountCheck {
         if source.isMariaDB {
             try checkPlugins(accounts)
             try checkWriters()
-        } else if case let roles = try source.textValue("SELECT @@GLOBAL.mandatory_roles"), !roles.isEmpty {
+        } else if let roles = try mandatoryRoles() {
             findings.add(
                 .obstacle,
                 "conversion",
@@ -93,6 +93,12 @@ struct AccountCheck {
                 """
             )
         }
+    }
+
+    /// The roles that MySQL gives to every account, or nil if there are none.
+    private func mandatoryRoles() throws(OperationFailure) -> String? {
+        let roles: String = try source.textValue("SELECT @@GLOBAL.mandatory_roles")
+        return roles.isEmpty ? nil : roles
     }
 
     private func checkWriters() throws(OperationFailure) {

@@ -135,7 +135,7 @@ struct SourceCheck {
             )
         }
         let required = ["binlog_format": "ROW", "binlog_row_image": "FULL"]
-        for (name, wanted) in required.sorted(by: <) where variables[name] ?? wanted != wanted {
+        for (name, wanted) in required.sorted(by: <) where variables[name] != nil && variables[name] != wanted {
             findings.add(
                 .obstacle,
                 name,

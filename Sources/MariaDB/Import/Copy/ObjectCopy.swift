@@ -88,10 +88,9 @@ final class ObjectCopy {
             guard error.isFromChangedTable, source.isMariaDB else { throw error }
             spoiled.insert(name)
         }
-        guard let start = image.snapshot.position, case let position = try SourcePosition(endOf: source),
-            position > start
-        else { return }
-        readPositions[name] = position
+        guard let start = image.snapshot.position else { return }
+        let position: SourcePosition = try SourcePosition(endOf: source)
+        if position > start { readPositions[name] = position }
     }
 
     private func copyTables() throws(OperationFailure) {

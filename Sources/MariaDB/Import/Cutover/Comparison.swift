@@ -72,7 +72,8 @@ final class Comparison {
 
     /// Stores and throws any unexpected difference.
     func requireEquality() throws(OperationFailure) {
-        guard case let found = unexpected, !found.isEmpty else { return }
+        let found: [ImportDifference] = unexpected
+        guard !found.isEmpty else { return }
         try store(as: "")
         let names: String =
             found.prefix(10).map(\.name).joined(separator: ", ")
@@ -89,7 +90,8 @@ final class Comparison {
         progress.describe("comparing the settings")
         let settings: SourceSettings = try SourceSettings(source, cluster)
         // The binlog does not have SET GLOBAL.
-        if case let notes = try settings.copy(record), !notes.isEmpty {
+        let notes: [String] = try settings.copy(record)
+        if !notes.isEmpty {
             try record.commit([.notes: record.notes(adding: notes)])
         }
         settingDifferences = try settings.differing().sorted(by: <).map(settings.difference)

@@ -165,7 +165,7 @@ struct BinlogTranslator {
     }
 
     private mutating func describeFormat(_ event: [UInt8], _ header: EventHeader) throws(OperationFailure) -> [Step] {
-        guard fileCreated ?? header.timestamp == header.timestamp else {
+        if let fileCreated, fileCreated != header.timestamp {
             throw OperationFailure(
                 """
                 the source's binlog file \(position.file) has been replaced, as by RESET MASTER; run ddbnode import \

@@ -31,8 +31,8 @@ final class StaleObjects {
     func isAffected(by statement: ParsedStatement, at position: SourcePosition) -> Bool {
         let names: Set<String> = Set(tables.map { $0.table.lowercased() })
         // LIKE, REFERENCES and a default from a sequence name further tables.
-        return statement.words.mentions(where: names.contains)
-            || statement.tables.contains { position < readPositions[$0] ?? position }
+        let precedesCopy: Bool = statement.tables.compactMap { readPositions[$0] }.contains { position < $0 }
+        return statement.words.mentions(where: names.contains) || precedesCopy
     }
 
     /// Without tables, only the programs become stale.

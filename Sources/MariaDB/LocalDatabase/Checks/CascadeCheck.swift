@@ -28,7 +28,8 @@ import SchemaCatalog
     }
 
     package func runIfDue() {
-        guard !isRunning, case let changeCount = schema.changeCount, changeCount != checkedChangeCount else { return }
+        let changeCount: Int = schema.changeCount
+        guard !isRunning, changeCount != checkedChangeCount else { return }
         isRunning = true
         schema.afterReading { [self] in
             Self.find(below: schema.shared.objects(with: .versioned).map(\.name), on: connection) { [self] result in

@@ -25,7 +25,8 @@ package struct ForeignWrites {
         let endsLog = own.contains { write in
             !logged.contains { $0.domain == write.domain && $0.sequence > write.sequence }
         }
-        if endsLog || sequence > baselineSequence ?? sequence { detectedWrite = last }
+        let isNew: Bool = baselineSequence.map { sequence > $0 } ?? false
+        if endsLog || isNew { detectedWrite = last }
         baselineSequence = baselineSequence ?? sequence
     }
 }

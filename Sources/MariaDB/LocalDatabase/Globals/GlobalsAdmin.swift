@@ -58,7 +58,8 @@ package import StatementGate
         let sequences: [String: UInt64] = Dictionary(options.map { ($0.name, $0.sequence) }, uniquingKeysWith: max)
         return revisions.filter { option, revision in
             let variable: String = DatabaseOption.variable(of: option)
-            return valuesAtStart?[variable] != nil && refusals[variable] == nil && sequences[variable] ?? 0 >= revision
+            let appliedRevision: UInt64 = sequences[variable] ?? 0
+            return valuesAtStart?[variable] != nil && refusals[variable] == nil && appliedRevision >= revision
         }
     }
 

@@ -113,7 +113,9 @@ package import SchemaCatalog
     // MARK: Reading
 
     private func scheduleReading(afterMs delayMs: Int) {
-        guard isUp, case let dueMs = EventLoop.nowMs() + delayMs, dueMs < timer?.dueMs ?? .max else { return }
+        guard isUp else { return }
+        let dueMs: Int = EventLoop.nowMs() + delayMs
+        if let timer, timer.dueMs <= dueMs { return }
         loop.cancel(timer?.id)
         let id: TimerID = loop.after(milliseconds: delayMs) { [weak self] in
             self?.timer = nil

@@ -237,7 +237,9 @@ package final class MariaDBConnection: ChannelHandler {
         var rest: UnsafeRawBufferPointer = bytes
         if !isDelivering, packets.isEmpty {
             isDelivering = true
-            while !rest.isEmpty, !isPaused, isOpen, case let count = deliverLeadingPackets(of: rest), count > 0 {
+            while !rest.isEmpty, !isPaused, isOpen {
+                let count: Int = deliverLeadingPackets(of: rest)
+                guard count > 0 else { break }
                 rest = UnsafeRawBufferPointer(rebasing: rest[count...])
             }
             isDelivering = false

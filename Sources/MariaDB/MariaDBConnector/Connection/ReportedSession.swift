@@ -41,7 +41,10 @@ package final class ReportedSession {
 
     /// After a call to another database's routine, the server reports a change to the same schema. That report hides
     /// any other change of state.
-    func isAmbiguous(_ change: SessionChange) -> Bool { change.schema.map { $0 == database ?? [] } ?? false }
+    func isAmbiguous(_ change: SessionChange) -> Bool {
+        let currentSchema: [UInt8] = database ?? []
+        return change.schema == currentSchema
+    }
 
     /// Whether the server reports the transaction's state only because the node has asked for it.
     func hidesTransaction(in change: SessionChange) -> Bool {

@@ -187,11 +187,11 @@ package final class ConnectionPool: ConnectionLender {
         checkPrivilegeGeneration()
         markNotInUse(connection)
         // The node's role, and with it the setup statements, may have changed since the connection was opened.
-        guard !isClosed, isCurrent(connection), let target else {
+        guard !isClosed, isCurrent(connection), target != nil else {
             close(connection)
             return openForWaiters()
         }
-        if let waiter = queue.waiters.first(where: { $0.account ?? target.account == connection.target.account }),
+        if let waiter = queue.waiters.first(where: { wantedAccount(of: $0) == connection.target.account }),
             isNew || mayAcquire(connection.target.account)
         {
             // An earlier login request needs this slot for a connection of its own.
@@ -397,7 +397,7 @@ package final class ConnectionPool: ConnectionLender {
             addToPool(connection, isNew: true)
         case .failure(let error) where error.isUnreachable: retryLater(error)
         case .failure(let error):
-            if let waiter = queue.removeFirst(where: { ($0.account ?? target?.account) == account }) {
+            if let waiter = queue.removeFirst(where: { wantedAccount(of: $0) == account }) {
                 loop.cancel(waiter.timer)
                 waiter.done(.failure(.refused(error)))
             }
@@ -423,8 +423,14 @@ package final class ConnectionPool: ConnectionLender {
         }) { close(connection) }
     }
 
+    /// A waiter without an account of its own wants the pool's.
+    private func wantedAccount(of waiter: PoolWaiter) -> DatabaseAccount? {
+        waiter.account ?? target?.account
+    }
+
     private func closeIdleOfCrowdedUsers() {
-        guard case let users = budget.takeCrowdedUsers(poolIndex), !users.isEmpty else { return }
+        let users: Set<String> = budget.takeCrowdedUsers(poolIndex)
+        guard !users.isEmpty else { return }
         for connection in idleConnections.extractAll(where: { idle, _ in users.contains(idle.target.account.user) }) {
             close(connection)
         }

@@ -84,7 +84,8 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
     private static func inferred(_ datadir: String, lastRun: ServerSeries?, installed: ServerSeries) -> SeriesRecord {
         let tables: ServerSeries? = systemTablesSeries(in: datadir)
         let series: ServerSeries = lastRun ?? tables ?? installed
-        let isCurrent: Bool = (tables ?? ServerSeries.tested[0]) >= series
+        let presumedTables: ServerSeries = tables ?? ServerSeries.tested[0]
+        let isCurrent: Bool = presumedTables >= series
         return SeriesRecord(series: series, origin: series, pendingUpgrade: isCurrent ? nil : .systemTables)
     }
 

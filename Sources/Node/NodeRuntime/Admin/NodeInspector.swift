@@ -111,9 +111,9 @@ import SystemIO
         let mismatch: String? = keeper.configuredSecretMismatch
         facts[.obstacle, "restart"] = mismatch == nil ? keeper.obstacleToRestart : nil
         facts[.obstacle, "other-secret"] = mismatch
+        let copy: String = CredentialRotation.copyPath(in: context.directory.path)
         if let own = try? keeper.resolver.source.load().get().settings.cluster.secret,
-            own.bytes != settings.cluster.secret?.bytes,
-            case let copy = CredentialRotation.copyPath(in: context.directory.path), FileIO.exists(copy)
+            own.bytes != settings.cluster.secret?.bytes, FileIO.exists(copy)
         {
             facts[.obstacle, "secret"] = copy
         }

@@ -191,10 +191,12 @@ import Telemetry
     var obstacleToRestart: String? {
         let new: NodeSettings
         do throws(ConfigurationFailure) { new = try resolve(configuration).settings } catch { return error.description }
-        let isSameNode: Bool =
-            new.cluster.name == context.settings.cluster.name && new.id ?? context.id == context.id
-            && (new.role == .witness) == context.isWitness
-        guard isSameNode else { return "cluster.name, id or role do not match its data directory" }
+        let isSameCluster: Bool = new.cluster.name == context.settings.cluster.name
+        let isSameID: Bool = new.id == nil || new.id == context.id
+        let isSameRole: Bool = (new.role == .witness) == context.isWitness
+        guard isSameCluster, isSameID, isSameRole else {
+            return "cluster.name, id or role do not match its data directory"
+        }
         // A single node may change its secret by a restart.
         return context.membership.memberSet.members.count > 1 ? secretMismatch(new.cluster) : nil
     }

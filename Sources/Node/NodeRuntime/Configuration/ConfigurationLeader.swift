@@ -128,7 +128,7 @@ import PeerTransport
         _ event: (inout ConfigurationWriter, ConfigurationWriter.View) -> [ConfigurationWriter.Action]
     ) {
         followRole()
-        guard var machine = writer, machine.epoch == epoch ?? machine.epoch else { return }
+        guard var machine = writer, epoch == nil || machine.epoch == epoch else { return }
         let actions: [ConfigurationWriter.Action] = event(
             &machine,
             ConfigurationWriter.View(context.membership.memberSet, nowMs: EventLoop.nowMs())

@@ -43,7 +43,7 @@ struct SettingsComparison {
     /// The settings as the configuration gives them, without those of `SET GLOBAL`.
     private var configured: [ConfigReport.Setting] {
         var now: [String: String] = running.displayValues
-        var next: [String: String] = wanted.settings.displayValues
+        let next: [String: String] = wanted.settings.displayValues
         for option in appliedOptions {
             now[ClusterKeys.optionPrefix + option] = next[ClusterKeys.optionPrefix + option]
         }
@@ -65,7 +65,7 @@ struct SettingsComparison {
                 setting.reason = failure.reason
             } else if now[key] != next[key] {
                 setting.state = .pending
-            } else if origin.overridesCluster, setting.clusterValue ?? next[key] != next[key] {
+            } else if origin.overridesCluster, let clusterValue = setting.clusterValue, clusterValue != next[key] {
                 setting.state = .overridden
             }
             return setting

@@ -115,7 +115,7 @@ import Slave
         database.inspect(required) { [self] result in
             let found: LocalDatabase.Inspection
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
-            if found.refusedConnections > lastRefusedConnectionCount ?? .max {
+            if let lastRefusedConnectionCount, found.refusedConnections > lastRefusedConnectionCount {
                 node.clients.reportShortage(of: .databaseConnections)
             }
             lastRefusedConnectionCount = found.refusedConnections

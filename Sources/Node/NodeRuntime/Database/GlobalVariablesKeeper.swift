@@ -173,8 +173,9 @@ import StatementGate
 
     /// A later change of its option replaces a blocked assignment.
     private func isLatest(_ blocked: GlobalAssignment) -> Bool {
-        context.clusterConfiguration.entries[ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)]?.revision
-            ?? 0 <= blockedRevision
+        let key: String = ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)
+        let revision: Int = context.clusterConfiguration.entries[key]?.revision ?? 0
+        return revision <= blockedRevision
     }
 
     private static func notStored(_ reason: String) -> ReplyError {

@@ -119,7 +119,7 @@ import Telemetry
     private func handle(_ event: GatewayChannel.Event, from number: Int) {
         guard let link = links[number] else { return }
         switch event {
-        case .message(.report(let report)) where report.instance == link.report?.instance ?? report.instance:
+        case .message(.report(let report)) where link.report == nil || report.instance == link.report?.instance:
             guard !context.encryption.isGatewayKeyExpired(link.channel.channel) else {
                 return links.removeValue(forKey: number)?.channel.close() ?? ()
             }

@@ -32,7 +32,8 @@ import Replication
 
     private func isUnplannedAbove(_ series: ServerSeries?) -> Bool {
         guard let series, let own = context.database.series else { return false }
-        return series < own && series >= context.upgradeRecord.chosenSeries ?? series
+        let isLeftBehindOnPurpose: Bool = context.upgradeRecord.chosenSeries.map { series < $0 } ?? false
+        return series < own && !isLeftBehindOnPurpose
     }
 
     var healthProblem: String? {
@@ -52,7 +53,7 @@ import Replication
     /// Call this once a second.
     func tick() {
         let keepingUp: [NodeID] =
-            master?.nodes().filter { $0.lagMs ?? .max <= NodeStatus.healthyLagMsMax }.map(\.id) ?? []
+            master?.nodes().filter(\.keepsUp).map(\.id) ?? []
         let older: [NodeID] =
             master?.candidates.healthy.filter { keepingUp.contains($0.id) && isUnplannedAbove($0.series) }.map(\.id)
             ?? []

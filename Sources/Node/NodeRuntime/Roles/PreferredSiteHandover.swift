@@ -25,7 +25,7 @@ import NodeLogging
         let failover: FailoverSettings = context.settings.failover
         let master: MasterRole? = node.roles.isMaster && !node.roles.isChangingMaster ? node.roles.current.master : nil
         let keepingUp: [NodeID] =
-            master?.nodes().filter { $0.lagMs ?? .max <= NodeStatus.healthyLagMsMax }.map(\.id) ?? []
+            master?.nodes().filter(\.keepsUp).map(\.id) ?? []
         let healthy: [(id: NodeID, isInPreferredSite: Bool, series: ServerSeries?)] =
             master?.candidates.healthy.filter { keepingUp.contains($0.id) && $0.series == context.database.series }
             ?? []

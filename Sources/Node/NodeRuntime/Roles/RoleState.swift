@@ -134,7 +134,8 @@ import SystemIO
             // campaign with it.
             let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
             // While failover is paused, only the master that it was paused for campaigns automatically.
-            let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
+            let isPausedForOther: Bool = directory.state.failoverPausedFor.map { $0 != context.id } ?? false
+            let mayStand: Bool = context.clusterMayElect && !isPausedForOther
             let candidacy = Candidacy(
                 isWanted: mayStand || isAsked,
                 hasConsistentLog: fits && slave.snapshot.machine.hasConsistentLog(isLogEndKnown: replica.isLogEndKnown),

@@ -97,7 +97,8 @@ package struct ForwardingMachine {
 
         /// The master lost its database during a commit whose outcome can be looked up.
         var isCommitInDoubt: Bool {
-            (commitID ?? options.outcomeID) != nil && !options.isRepetition && error?.code == .node(.connectionLost)
+            let hasID: Bool = commitID != nil || options.outcomeID != nil
+            return hasID && !options.isRepetition && error?.code == .node(.connectionLost)
         }
 
         /// The master has not run the step, because its database is down. It will restart that, or give way to another

@@ -45,7 +45,10 @@ struct DiagnosticsOrigin {
         if conditions == old, areConditionsCopied { conditions = new }
     }
 
-    mutating func queryMayHaveRun(at place: Place) { lastQuery = lastQuery ?? place == place ? place : .nowhere }
+    mutating func queryMayHaveRun(at place: Place) {
+        let isElsewhere: Bool = lastQuery != nil && lastQuery != place
+        lastQuery = isElsewhere ? .nowhere : place
+    }
 
     /// - Parameters:
     ///   - place: the connection that would answer.

@@ -44,7 +44,7 @@ struct HeldResources {
         case .acquireAtMost(let count): locks?.append(contentsOf: repeatElement(nil, count: count))
         case .unknown: locks = nil
         }
-        if locks?.count ?? 0 > Self.countMax { locks = nil }
+        if let count = locks?.count, count > Self.countMax { locks = nil }
     }
 
     mutating func record(_ use: TemporaryTableUse, succeeded: Bool) {
@@ -54,6 +54,6 @@ struct HeldResources {
         case .none: break
         case .unknown: temporaryTables = nil
         }
-        if temporaryTables?.count ?? 0 > Self.countMax { temporaryTables = nil }
+        if let count = temporaryTables?.count, count > Self.countMax { temporaryTables = nil }
     }
 }

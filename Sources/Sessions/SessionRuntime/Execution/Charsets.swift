@@ -6,7 +6,9 @@ enum Charsets {
 
     /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
-        connection.session.clientCharset.flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
+        guard let name = connection.session.clientCharset else { return nil }
+        let charset: ClientCharset = ClientCharset(name: name) ?? .unreadable
+        return charset == .unreadable ? name : nil
     }
 }
 

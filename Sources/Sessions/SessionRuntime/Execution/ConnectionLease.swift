@@ -143,7 +143,7 @@ final class ConnectionLease {
             [self] isHeld in
             quorumWait = nil
             if !isHeld, environment.commitsWaitForQuorum,
-                environment.appliedPosition.quorumLimit ?? position < position,
+                let limit = environment.appliedPosition.quorumLimit, limit < position,
                 progress != environment.appliedPosition.quorumProgress
             {
                 return awaitQuorum(position, done: done)

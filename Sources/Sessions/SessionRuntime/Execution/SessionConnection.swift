@@ -392,7 +392,7 @@ final class SessionConnection {
         if Charsets.unreadableCharset(of: connection) != nil {
             enforce("SET NAMES utf8mb4", on: connection)
         } else if !scope.state.isDriverClient,
-            connection.session.variables[Charsets.resultsVariableName] ?? "utf8mb4" != "utf8mb4"
+            let results = connection.session.variables[Charsets.resultsVariableName], results != "utf8mb4"
         {
             // The text protocol cannot say which character set a reply has.
             enforce("SET SESSION character_set_results=utf8mb4", on: connection)

@@ -43,7 +43,8 @@ struct StateReader {
             let isBatch = if case .execution(let values) = statement.form { values.kind == .bulk } else { false }
             return kind.hasReturningClause || isBatch && reported != 0 || reported != 0 && reported != known
         // Functions and triggers restore the value when they return.
-        case nil: return kind.classes.contains(.write) || kind.classes.contains(.opaque) || reported ?? 0 != 0
+        case nil:
+            return kind.classes.contains(.write) || kind.classes.contains(.opaque) || ![nil, 0].contains(reported)
         }
     }
 

@@ -70,9 +70,12 @@ package import NodeCore
     package func reloadDefaults(allowsNewParsing: Bool, _ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults
         loadDefaults { [self] error in
-            if error == nil, !allowsNewParsing, case let kept = old.updated(by: defaults), kept != defaults {
-                defaults = kept
-                formerSQLMode = kept.sqlMode
+            if error == nil, !allowsNewParsing {
+                let kept: SessionDefaults = old.updated(by: defaults)
+                if kept != defaults {
+                    defaults = kept
+                    formerSQLMode = kept.sqlMode
+                }
             }
             done(defaults != old)
         }

@@ -174,7 +174,8 @@ import NodeLogging
     }
 
     private func deleteAutomaticRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
-        guard let time = outcomes.uptimeClock, case let nowMs = EventLoop.nowMs(), nowMs >= nextAutomaticExpiryAtMs,
+        let nowMs: Int = EventLoop.nowMs()
+        guard let time = outcomes.uptimeClock, nowMs >= nextAutomaticExpiryAtMs,
             !writesWouldBlock()
         else {
             return done(false)

@@ -21,7 +21,7 @@ extension Lexer {
         case 0x2D where hasCharacter("-", at: 1) && isSpaceOrControl(peek(2) ?? 0):
             try skipLineComment()
         // The server treats some non-ASCII bytes as control characters, which would make `--` start a comment.
-        case 0x2D where hasCharacter("-", at: 1) && mode.charset != .utf8 && (peek(2) ?? 0) >= 0x80:
+        case 0x2D where hasCharacter("-", at: 1) && mode.charset != .utf8 && peek(2).map({ $0 >= 0x80 }) == true:
             throw .strayCharacter
         case 0x2F where hasCharacter("*", at: 1):
             try skipBlockComment()

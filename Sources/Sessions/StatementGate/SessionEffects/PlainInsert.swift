@@ -70,7 +70,10 @@ package struct PlainInsert {
         guard let place, place < values.count, values[place].count == 1 else { return nil }
         let token: TokenBuffer.BufferedToken = tokens.elements[values[place].lowerBound]
         if token.word == "null" || token.word == "default" { return true }
-        return token.kind == .number && UInt64(String(decoding: token.content, as: UTF8.self)) ?? 0 > 0 ? false : nil
+        guard token.kind == .number, let number = UInt64(String(decoding: token.content, as: UTF8.self)) else {
+            return nil
+        }
+        return number > 0 ? false : nil
     }
 
     /// Returns the items in the parentheses that open at the index, or nil if none do.

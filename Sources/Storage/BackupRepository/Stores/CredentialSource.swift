@@ -43,7 +43,7 @@ enum CredentialSource: Equatable, Sendable {
                 session: environment["AWS_ROLE_SESSION_NAME"] ?? "ddbnode",
                 endpoint: endpoint
             )
-        } else if environment["AWS_SHARED_CREDENTIALS_FILE"] ?? environment["AWS_PROFILE"] != nil,
+        } else if environment["AWS_SHARED_CREDENTIALS_FILE"] != nil || environment["AWS_PROFILE"] != nil,
             let profile = AWSProfile(environment)
         {
             self = .profile(profile)

@@ -202,7 +202,8 @@ final class S3Store: ObjectStore {
             if let held, !renewing, now < held.renewal.seconds { return held.keys }
             let keys: AccessKeys
             do throws(OperationFailure) { keys = try source.fetch(http) } catch {
-                guard let old = held?.keys, old.expiry?.seconds ?? .max > now else { throw error }
+                guard let old = held?.keys else { throw error }
+                if let expiry = old.expiry, expiry.seconds <= now { throw error }
                 keys = old
             }
             held = (

@@ -48,11 +48,12 @@ import Replication
     /// The node has every transaction after this position. Nil until the first purge has run.
     package var logStartsAfter: Position? {
         guard let binlogStartsAfter else { return nil }
-        let journalStart = replicationLog.journal.map { $0.index.startsAfter ?? $0.writtenPosition }
+        let journalStart = replicationLog.journal?.startsAfter
         let start =
             isBinlogPartial
             ? journalStart ?? binlogStartsAfter : min(binlogStartsAfter, journalStart ?? binlogStartsAfter)
-        guard let oldest = replicationLog.retained.entries.first, start <= replicationLog.retained.end ?? .start else {
+        let retainedEnd: Position = replicationLog.retained.end ?? .start
+        guard let oldest = replicationLog.retained.entries.first, start <= retainedEnd else {
             return start
         }
         return min(start, oldest.file.startsAfter)
@@ -129,9 +130,10 @@ import Replication
     private var logBytes: Int { replicationLog.retained.totalBytes + (isBinlogPartial ? 0 : totalBytes) }
 
     private func isExpired(_ end: Position, completedAtMs: Int, logBytes: Int) -> Bool {
-        logBytes > settings.binlogBytesMax
-            || end <= replicationLog.lowestPinnedPosition ?? end
-                && EventLoop.nowMs() - completedAtMs >= settings.binlogRetentionMs
+        let isTooLarge: Bool = logBytes > settings.binlogBytesMax
+        let isNeeded: Bool = replicationLog.lowestPinnedPosition.map { $0 < end } ?? false
+        let isOld: Bool = EventLoop.nowMs() - completedAtMs >= settings.binlogRetentionMs
+        return isTooLarge || isOld && !isNeeded
     }
 
     private func findStart(of file: File, done: @escaping @LoopActor (Position?) -> Void) {

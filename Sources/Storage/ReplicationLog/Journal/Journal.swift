@@ -68,6 +68,8 @@ package import Replication
 
     /// The index of the written, and therefore readable, data.
     package var index: JournalIndex { state.index }
+    /// The position after which the oldest file begins, or the journal's end if it has no file.
+    package var startsAfter: Position { index.startsAfter ?? writtenPosition }
     /// The last transaction that can be read.
     package var writtenPosition: Position { state.writtenPosition }
     /// The last durable transaction. Nothing beyond it may be acknowledged.

@@ -53,7 +53,8 @@ package struct RetainedLog {
 
     /// Links the files, which must be in order. If one leaves a gap, the older ones are removed.
     package mutating func add(_ files: [LogFile], nowMs: Int) throws(JournalProblem) {
-        for file in files where file.startsAfter < file.end && end ?? .start < file.end {
+        for file in files where file.startsAfter < file.end {
+            if let end, file.end <= end { continue }
             guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
                 throw .system(directory, SystemError("mkdir"))
             }

@@ -39,7 +39,7 @@ final class Lab: Sendable {
     static func shell(_ command: String) -> (output: String, code: Int32) {
         guard let pipe = popen("exec 2>&1; " + command, "r") else { return ("", -1) }
         var bytes: [UInt8] = []
-        while case let byte = getc(pipe), byte != EOF { bytes.append(UInt8(truncatingIfNeeded: byte)) }
+        while let byte = UInt8(exactly: getc(pipe)) { bytes.append(byte) }
         return (String(decoding: bytes, as: UTF8.self), pclose(pipe))
     }
 

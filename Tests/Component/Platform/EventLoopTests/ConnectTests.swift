@@ -164,7 +164,11 @@ struct ConnectTests {
         let clients = (0..<3).map { _ in plainSocket() }
         try await withDescriptorLimit(ProcessFacts.openDescriptors + 40) {
             var fillers: [Int32] = []
-            while case let filler = open("/dev/null", O_RDONLY), filler >= 0 { fillers.append(filler) }
+            while true {
+                let filler = open("/dev/null", O_RDONLY)
+                guard filler >= 0 else { break }
+                fillers.append(filler)
+            }
             #expect(fillers.count > 10)
             for client in clients.prefix(2) {
                 #expect(plainConnect(client, port: port) == 0)

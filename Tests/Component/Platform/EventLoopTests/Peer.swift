@@ -62,8 +62,11 @@ struct Wire: Sendable {
         await offThread { [peer] in
             var all: [UInt8] = []
             var chunk = [UInt8](repeating: 0, count: 50_000)
-            while all.count < bytes, case let count = read(peer, &chunk, min(chunk.count, bytes - all.count)), count > 0
-            { all += chunk[..<count] }
+            while all.count < bytes {
+                let count = read(peer, &chunk, min(chunk.count, bytes - all.count))
+                guard count > 0 else { break }
+                all += chunk[..<count]
+            }
             return all
         }
     }

@@ -92,8 +92,11 @@ enum File {
         defer { close(descriptor) }
         var all: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 1 << 16)
-        while case let count = Glibc.read(descriptor, &chunk, chunk.count), count > 0 { all += chunk[..<count] }
-        return all
+        while true {
+            let count = Glibc.read(descriptor, &chunk, chunk.count)
+            guard count > 0 else { return all }
+            all += chunk[..<count]
+        }
     }
 
     static func write(_ bytes: some Collection<UInt8>, to path: String) {

@@ -56,7 +56,7 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
     }
 
     private func readThroughGateway(suspendsMachines: Bool) -> [SimulationOutcome] {
-        (1...50).map { seed in
+        (1...50 as ClosedRange<UInt64>).map { seed in
             var options = SimulationOptions(seed: seed, steps: 4000, scenario: .gatewayReads)
             options.suspendsMachines = suspendsMachines
             return SimulatedCluster(options).run()

@@ -31,7 +31,8 @@ private struct SlowLink {
                 let isRight = window.taken(upTo: taken, nowMs: nowMs)
                 #expect(isRight)
             }
-            while case let bytes = window.pieceBytesMax, window.hasRoom(bytes) {
+            while window.hasRoom(window.pieceBytesMax) {
+                let bytes = window.pieceBytesMax
                 window.sent(bytes, nowMs: nowMs)
                 sent += UInt64(bytes)
                 freeMs = max(freeMs, nowMs) + bytes / bytesPerMs
