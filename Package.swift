@@ -270,7 +270,8 @@ let product: [Target] = [
     module(
         "Sources/Cluster/Snapshots",
         [
-            "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector",
+            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
+            "MariaDBConnector",
             "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
             "SlaveMachine", "SystemIO", "Telemetry",
         ]

@@ -4,7 +4,7 @@ package struct MissingLog: Equatable, Sendable {
         /// The master's log does not reach back that far, so a snapshot loses nothing.
         case purged
         /// The slave has a transaction that the master has never logged.
-        case fork
+        case forked
     }
 
     /// MariaDB's words for a fork. Its error 1236 stands for both causes, and the link carries only the text.
@@ -15,6 +15,6 @@ package struct MissingLog: Equatable, Sendable {
 
     package init(reason: String) {
         self.reason = reason
-        cause = reason.contains(Self.forkPhrase) ? .fork : .purged
+        cause = reason.contains(Self.forkPhrase) ? .forked : .purged
     }
 }

@@ -128,7 +128,7 @@ import Snapshots
         snapshot.clearRetryDelay()
         if !isAutomatic { snapshot.skipQueue() }
         let isForked: Bool =
-            if case .gone(let reason) = slave.link.state { MissingLog(reason: reason).cause == .fork } else { false }
+            if case .gone(let reason) = slave.link.state { MissingLog(reason: reason).cause == .forked } else { false }
         if isForked { slave.replica.journalForked() }
         if context.directory.state.inDoubtWritesEnd != nil || isForked {
             slave.databaseDiverged(why)

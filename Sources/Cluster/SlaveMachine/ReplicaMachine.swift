@@ -261,9 +261,9 @@ package struct ReplicaMachine: Sendable {
 
     /// The link to the leader has ended, and everything that it has sent is written.
     package mutating func linkEnded(written: Position) -> [Action] {
-        guard applyLimit.commitLimit == .all else { return [] }
+        let former: ApplyLimit = applyLimit
         applyLimit.linkEnded(written: written)
-        return [.applyLimitMoved]
+        return applyLimit == former ? [] : [.applyLimitMoved]
     }
 
     // MARK: Purging

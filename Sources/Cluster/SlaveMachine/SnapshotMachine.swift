@@ -218,9 +218,9 @@ package struct SnapshotMachine: Sendable {
 
     private mutating func enqueue(_ purpose: Purpose, reason: String?, _ view: SnapshotView) -> [Action] {
         phase = .queued(purpose, reason: reason, sinceMs: view.nowMs)
-        // During a rebuild, the node's acknowledgements still count. Any other link is stuck, and must be reopened
-        // before the master's grant can arrive.
-        let keepsReceiving: Bool = hasConsistentLog(isLogEndKnown: view.isLogEndKnown)
+        // During a rebuild, the node's acknowledgements still count, unless it has diverged meanwhile. Any other link
+        // is stuck, and must be reopened before the master's grant can arrive.
+        let keepsReceiving: Bool = hasConsistentLog(isLogEndKnown: view.isLogEndKnown) && !isForced
         // A reopened link has no turn yet, so the next tick decides about that.
         return keepsReceiving ? fetchIfItsTurn(view) : [.suspendLink, .tick(afterMs: 0)]
     }

@@ -1,4 +1,5 @@
 package import ClusterModel
+import Consensus
 import DataDirectory
 import Digests
 package import EventLoop
@@ -133,6 +134,9 @@ package import SlaveMachine
             guard let restore else { return fail("the snapshot is empty") }
             guard done.position.sequence >= lowestUsablePosition.sequence else {
                 return fail("its copy is at \(done.position), and this node holds \(lowestUsablePosition) already")
+            }
+            guard !context.splitSide.excludes(donor.id) else {
+                return fail("it is on the other side of a forced promotion")
             }
             // A slave notices such a write only at its next check. It can apply nothing behind it, so its copy ends
             // with the write.

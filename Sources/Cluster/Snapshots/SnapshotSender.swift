@@ -27,7 +27,7 @@ extension StreamHash: StreamDigest {}
     package let kind: SnapshotKind
     /// The name of the node that receives the snapshot.
     package let joinerName: String
-    private let joinerID: NodeID?
+    let joinerID: NodeID?
     private let onFinished: @LoopActor (Outcome) -> Void
     private var source: SnapshotSource?
     /// The replica being copied, if this node is a slave.

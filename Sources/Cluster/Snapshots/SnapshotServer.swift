@@ -1,5 +1,6 @@
 package import AdminAPI
 import ClusterModel
+import Consensus
 package import EventLoop
 import NodeConfig
 package import NodeCore
@@ -33,6 +34,10 @@ package import Replication
     /// Starts, queues or refuses a snapshot request.
     package func enqueue(_ giving: SnapshotSender) {
         if let refusal = refusal(giving.kind) { return giving.refuse(refusal) }
+        if let joiner = giving.joinerID, context.splitSide.excludes(joiner) {
+            let reason: String = "node \(context.id) is on the other side of a forced promotion"
+            return giving.refuse(LinkRefusal(.snapshotFailed, reason))
+        }
         queue.enqueue(ObjectIdentifier(giving))
         senders[ObjectIdentifier(giving)] = giving
         if queue.current == ObjectIdentifier(giving) { giving.begin() } else { reportQueuePositions() }

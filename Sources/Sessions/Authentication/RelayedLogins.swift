@@ -64,7 +64,10 @@ final class RelayedLogins {
         let nowMs = EventLoop.nowMs()
         let late = waitingLogins.prefix { nowMs - $0.queuedAtMs > Self.queueTimeoutMs }
         waitingLogins.removeFirst(late.count)
-        let silent = runningLogins.filter { nowMs - ($0.relay.challengeSentMs ?? nowMs) > Self.responseTimeoutMs }
+        let silent = runningLogins.filter { login in
+            guard let sentMs = login.relay.challengeSentMs else { return false }
+            return nowMs - sentMs > Self.responseTimeoutMs
+        }
         for login in late { login.evict(false) }
         for login in silent.prefix(waitingLogins.count) { login.evict(true) }
         startWaitingLogins()

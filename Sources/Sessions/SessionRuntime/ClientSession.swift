@@ -558,7 +558,8 @@ package final class ClientSession: IterationEndWork {
         guard scope.state.needsVariablesCarried, !statementDriver.delaysSwitchover else { return false }
         let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
         variableCarrier = carrier
-        let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs
+        let beganAtMs: Int = environment.switchoverBeganAtMs ?? 0
+        let isInGrace: Bool = EventLoop.nowMs() - beganAtMs < graceMs
         return carrier.carry(waitsForStatement: isInGrace) { [weak self] in
             if let self { slaveReplies?.send(.carriedVariables(makeReport())) }
         }

@@ -60,6 +60,10 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case inDoubtWritesKept = "in-doubt-writes-kept"
     /// A slave continues its journal behind a snapshot, whatever the journal has at that position.
     case journalNotCompared = "journal-not-compared"
+    /// A snapshot comes from the other side of a forced promotion.
+    case snapshotAcrossSplit = "snapshot-across-split"
+    /// A slave applies a new master's entries up to the commit position of the former one.
+    case commitLimitOutlastsLink = "commit-limit-outlasts-link"
     /// A master does not repeat the in-sync set on a witness's new link.
     case witnessNotReminded = "witness-not-reminded"
     /// A gateway's restart forgets the latest master.
@@ -73,6 +77,7 @@ package enum BrokenRule: String, CaseIterable, Sendable {
         if self == .logNotRelayed { return .manual }
         return [
             .forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported, .journalNotCompared,
+            .snapshotAcrossSplit, .commitLimitOutlastsLink,
         ].contains(self)
             ? .forced : .membership
     }

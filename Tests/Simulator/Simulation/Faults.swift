@@ -18,7 +18,7 @@ extension SimulatedCluster {
             (weather.reconfigureWeight, changeMembers),
             (weather.rebuildWeight, { if node.isRunningSlave { node.snapshot.rebuild() } }),
             (weather.revertWeight, { self.nodes.first { $0.folder.isWitness && $0.isUp }?.copyOrRevertMachine() }),
-            (gateway == nil ? 0 : weather.crashWeight, { self.gateway?.restart() }),
+            (gateway == nil ? 0 : weather.gatewayRestartWeight, { self.gateway?.restart() }),
         ]
         let sum: Int = faults.reduce(0) { $0 + $1.weight }
         guard sum > 0 else { return }

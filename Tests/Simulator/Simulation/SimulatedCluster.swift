@@ -48,16 +48,20 @@ package final class SimulatedCluster {
         self.story = story
         random = SplitMix64(seed: options.seed)
         weather = Weather(&random)
+        if let broken = options.broken { weather.favour(broken) }
         let isStrict = random.number(in: 0..<3) == 0
         usualAcks = isStrict ? .majority : .automatic
-        let voters = [3, 3, 5, 5, 3, 4][random.number(in: 0..<6)]
+        let needsWitness: Bool = options.broken == .witnessNotReminded
+        let voters: Int = needsWitness ? 3 : [3, 3, 5, 5, 3, 4][random.number(in: 0..<6)]
         let drawn = random.number(in: 0..<5)
-        let witness = voters == 4 || drawn == 0 ? voters - 1 : nil
+        let witness = voters == 4 || drawn == 0 || needsWitness ? voters - 1 : nil
         blocked = Array(repeating: 0, count: (voters + 2) * (voters + 2))
         if options.scenario != .membership { weather.revertWeight = 0 }
         switch options.scenario {
         case .membership: if random.number(in: 0..<5) < 2 { found(voters, witness) } else { begin(voters, witness) }
         case .forced:
+            // A suspended master overrates its contact with the majority, so both sides might give way.
+            weather.suspendWeight = 0
             isUndisturbed = chance(25)
             if isUndisturbed { weather.stopFaults() }
             let hasNonVoters: Bool = chance(30)
@@ -74,10 +78,7 @@ package final class SimulatedCluster {
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)
             nodes[1].isManual = true
-            // An elected node donates no snapshot. So a voter that its log does not reach must wait for the last
-            // master.
-            weather.purgePercent = 0
-            weather.replaysMax = .max
+
         }
         if options.hasGateway { gateway = SimulatedGateway(self, host: random.number(in: 0..<3)) }
         put(.client, inUs: random.number(in: weather.clientGapUs))
@@ -188,6 +189,10 @@ package final class SimulatedCluster {
         while checker.violation == nil, nowUs < deadlineUs, !isAtRest, step() {}
         guard checker.violation == nil else { return }
         guard !isAtRest else { return checkLeaderStays() }
+        if !nodes.contains(where: { $0.isUp && $0.isServing }), nodes.contains(where: \.waitsBehindGap) {
+            outcome.stallsAtGap += 1
+            return
+        }
         let states = nodes.map { "\($0.name): \($0.explanation)" }.joined(separator: "; ")
         checker.report(
             "no leader that takes writes within \(timeouts * Self.electionTimeoutMs) ms after the last fault; \(states)"

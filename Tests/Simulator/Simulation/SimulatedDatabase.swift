@@ -49,7 +49,12 @@ final class SimulatedDatabase {
     func setDuty(_ duty: ReplicaMachine.Duty) { machine.duty = duty }
     func raiseCommitLimit(to limit: CommitLimit) { perform(machine.raiseCommitLimit(to: limit, applied: position)) }
     func journalWillBeCut(after position: Position) { machine.journalWillBeCut(after: position) }
-    func linkEnded() { perform(machine.linkEnded(written: node.log.end)) }
+
+    func linkEnded() {
+        if cluster.breaks(.commitLimitOutlastsLink), machine.applyLimit.commitLimit != .all { return }
+        perform(machine.linkEnded(written: node.log.end))
+    }
+
     func divergedDataReplaced() { machine.divergedDataReplaced() }
     func purgeJournal() { if applied > node.log.purgedCount { perform(machine.journalCanBePurged(upTo: position)) } }
 
@@ -64,6 +69,7 @@ final class SimulatedDatabase {
         let kept: Int = cluster.random.number(in: flushed..<applied + 1)
         if kept < applied, binlogEnd == nil { binlogEnd = position }
         applied = kept
+        if applied < node.log.purgedCount { report("has purged entries that a crash has undone in its database") }
     }
 
     /// Stops the database, and starts it on the snapshot, or on its former files if that is nil.
@@ -165,7 +171,7 @@ final class SimulatedDatabase {
 
     private func resetJournal() {
         guard let contents = snapshot else {
-            return report("has purged entries that a crash has undone in its database")
+            return report("has a journal that does not continue its database")
         }
         node.journalWillBeReset()
         node.log.startOver(after: contents)

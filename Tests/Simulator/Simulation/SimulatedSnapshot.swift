@@ -104,7 +104,8 @@ final class SimulatedSnapshot {
     /// The donor is copied at the start, and the transfer fails if either end or the network does.
     private func fetch(from status: NodeStatus, floor: Position) {
         let donor: SimulatedNode? = cluster.node(at: status.address)
-        let copy: [Entry]? = donor?.contentsToDonate
+        let minds: Bool = !cluster.breaks(.snapshotAcrossSplit)
+        let copy: [Entry]? = minds && donor?.side.excludes(node.id) == true ? nil : donor?.contentsToDonate
         let life: Int? = donor?.life
         node.after(us: cluster.random.number(in: cluster.weather.snapshotUs)) { [self, fetchNumber] in
             guard self.fetchNumber == fetchNumber else { return }
@@ -114,6 +115,7 @@ final class SimulatedSnapshot {
                 || cluster.chance(cluster.weather.snapshotFailsPercent)
             guard !isInterrupted else { return fetchEnded(.failed("the transfer broke off")) }
             guard copy.end.sequence >= floor.sequence else { return fetchEnded(.failed("its copy is too old")) }
+            if minds, node.side.excludes(status.id) { return fetchEnded(.failed("it is on the other side")) }
             fetched = copy
             fetchEnded(.ready(copy.end, .physical))
         }
@@ -123,6 +125,22 @@ final class SimulatedSnapshot {
 }
 
 extension SimulatedNode {
+    /// Whether this node has the best log, and a quorum would need a voter that waits for a snapshot. The node donates
+    /// none before it has a quorum, so the cluster needs an operator.
+    var waitsBehindGap: Bool {
+        let (voters, copies) = counted
+        let running: [SimulatedNode] = voters.compactMap(memberSet.member).compactMap(cluster.node).filter(\.isUp)
+        guard isUp, !isServing, running.allSatisfy({ $0.standingEnd <= standingEnd }) else { return false }
+        let behindGapCount: Int = running.count { $0.log.count < log.purgedCount || $0.hasGivenUpLog }
+        return behindGapCount > 0 && running.count - behindGapCount < copies
+    }
+
+    /// A diverged slave still acknowledges for a node that takes over, but cannot succeed one with manual failover.
+    private var hasGivenUpLog: Bool {
+        let helpsTakeover: Bool = snapshot.machine.isForced && cluster.options.scenario != .manual
+        return !helpsTakeover && !snapshot.machine.hasConsistentLog(isLogEndKnown: true)
+    }
+
     /// It is nil if the node cannot donate a snapshot now.
     fileprivate var contentsToDonate: [Entry]? {
         let isFit: Bool = leading?.isServing ?? (database.machine.isReconciled && !snapshot.machine.isInProgress)

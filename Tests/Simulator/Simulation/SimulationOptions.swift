@@ -37,6 +37,8 @@ package struct SimulationOutcome: Sendable {
     package var purges: Int = 0
     package var snapshots: Int = 0
     package var interruptedSnapshots: Int = 0
+    /// The number of runs that ended in the documented wait for a voter that needs a snapshot.
+    package var stallsAtGap: Int = 0
     package var suspensions: Int = 0
     package var reversions: Int = 0
     /// The number of masters that a gateway has followed.
@@ -54,7 +56,7 @@ extension SimulationOutcome {
         \(forcedSideLosses) lost by the forced side, \(relays) logs handed over, \(siteHandovers) handovers to the \
         preferred site, \(demotions) votes taken, \(acksChanges) changes of acks, \(purges) purges, \(snapshots) \
         snapshots installed and \(interruptedSnapshots) interrupted, \(suspensions) suspensions, \(reversions) \
-        reverted witnesses, \(gatewayMasters) masters of a gateway
+        reverted witnesses, \(gatewayMasters) masters of a gateway, \(stallsAtGap) stalls at a gap
         """
     }
 
@@ -76,6 +78,7 @@ extension SimulationOutcome {
         purges += other.purges
         snapshots += other.snapshots
         interruptedSnapshots += other.interruptedSnapshots
+        stallsAtGap += other.stallsAtGap
         suspensions += other.suspensions
         reversions += other.reversions
         gatewayMasters += other.gatewayMasters

@@ -24,6 +24,7 @@ struct Weather {
     /// How often an operator rebuilds a slave, and copies or reverts a witness's machine.
     var rebuildWeight: Int
     var revertWeight: Int
+    var gatewayRestartWeight: Int
     /// How often a node purges its log, with each heartbeat.
     var purgePercent: Int
     /// An empty slave takes a snapshot if its master has more entries than this.
@@ -78,6 +79,7 @@ struct Weather {
         suspendWeight = pick([0, 0, 1])
         rebuildWeight = pick([0, 0, 1])
         revertWeight = pick([0, 3])
+        gatewayRestartWeight = crashWeight
         purgePercent = pick([0, 0, 10, 60])
         replaysMax = pick([20, 1_000_000])
         snapshotUs = 1000..<pick([20_000, 400_000])
@@ -117,11 +119,38 @@ struct Weather {
         persistUs = 100..<500
     }
 
+    /// Some broken rules show only after a rare sequence of faults, so their runs have more of those faults.
+    mutating func favour(_ rule: BrokenRule) {
+        switch rule {
+        case .snapshotWithoutFloor:
+            rebuildWeight = 6
+            purgePercent = 60
+        case .snapshotAcrossSplit, .commitLimitOutlastsLink:
+            rebuildWeight = 3
+            isThrottled = true
+        case .witnessNotReminded:
+            stopFaults()
+            revertWeight = 6
+            crashWeight = 3
+            faultGapUs = 10_000..<400_000
+            downUs = 1000..<4_000_000
+            clientGapUs = 20_000..<200_000
+        case .gatewayForgetsMaster:
+            stopFaults()
+            suspendWeight = 2
+            partitionWeight = 2
+            gatewayRestartWeight = 8
+            faultGapUs = 10_000..<100_000
+        default: break
+        }
+    }
+
     mutating func stopFaults() {
         calm()
         suspendWeight = 0
         rebuildWeight = 0
         revertWeight = 0
+        gatewayRestartWeight = 0
         crashWeight = 0
         pauseWeight = 0
         partitionWeight = 0

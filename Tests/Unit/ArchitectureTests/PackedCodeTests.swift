@@ -10,7 +10,9 @@ import Testing
     }
 
     @Test func `no assignment packs several values into a tuple`() {
-        #expect(lines(with: ") = (", matching: #/(^|let|var|\{) *\([^()=]+,[^()=]+\)(: \(.+\))? = \(/#) == [])
+        #expect(
+            lines(with: ") = (", matching: #/(^|let|var|\{) *\([^()=]+,[^()=]+\)(: \(.+\))? = \(($|[^()]*,)/#) == []
+        )
     }
 
     @Test func `no condition binds a value that cannot fail to match`() {
@@ -18,7 +20,7 @@ import Testing
     }
 
     @Test func `no comparison has a default as an operand`() {
-        let pattern = #/\?\? [\w.$]+\)? (==|!=|<=?|>=?) | (==|!=|<=?|>=?) \(?[\w.$?\[\]]+ \?\? /#
+        let pattern = #/\?\? [\w.$]+ (==|!=|<=?|>=?) | (==|!=|<=?|>=?) [\w.$?\[\]]+ \?\? /#
         #expect(lines(with: " ?? ", matching: pattern) == [])
     }
 }

@@ -25,10 +25,11 @@ package struct ApplyLimit: Equatable, Sendable {
         if case .upTo(let old) = commitLimit, old >= position { commitLimit = .upTo(position) }
     }
 
-    /// Limits applying to what is already written. The old leader may have committed without waiting for acks, but the
-    /// next one may wait.
+    /// Limits applying to what is already written, because a leader's word covers only its own entries. The next leader
+    /// may wait for acks where this one did not, and after a split it has other entries at the same positions.
     package mutating func linkEnded(written: Position) {
         if commitLimit == .all { commitLimit = .upTo(written) }
+        historyReplaced(after: written)
     }
 
     /// - Parameters:

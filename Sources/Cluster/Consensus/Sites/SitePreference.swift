@@ -22,7 +22,8 @@ package struct SitePreference: Sendable {
         currentSinceMs = Dictionary(current.map { ($0, currentSinceMs[$0] ?? nowMs) }) { first, _ in first }
         if nowMs - attempts.lastMs > waitMs << (Self.doublingsMax + 1) { attempts.count = 0 }
         let neededMs: Int = waitMs << min(attempts.count, Self.doublingsMax)
-        guard let target = current.first(where: { isWanted($0) && nowMs - (currentSinceMs[$0] ?? nowMs) >= neededMs })
+        func currentForMs(_ node: NodeID) -> Int { nowMs - (currentSinceMs[node] ?? nowMs) }
+        guard let target = current.first(where: { isWanted($0) && currentForMs($0) >= neededMs })
         else { return nil }
         attempts = (attempts.count + 1, nowMs)
         currentSinceMs = [:]

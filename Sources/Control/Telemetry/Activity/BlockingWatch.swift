@@ -53,7 +53,8 @@ package struct BlockingWatch: Sendable {
             uniquingKeysWith: min
         )
         let overdue: [SessionActivity] = queued.filter {
-            graceMs > 0 && !$0.isBlockerGuessed && nowMs - (queuedSinceMs[$0.connection] ?? nowMs) >= graceMs
+            let queuedMs: Int = nowMs - (queuedSinceMs[$0.connection] ?? nowMs)
+            return graceMs > 0 && !$0.isBlockerGuessed && queuedMs >= graceMs
         }
         return overdue.compactMap(rows.blocker).filter {
             let ageMs: Int = $0.transactionMs ?? $0.elapsedMs

@@ -74,9 +74,8 @@ import PeerTransport
         }
         let nowMs: Int = EventLoop.nowMs()
         lacksSuccessorSinceMs = master.candidates.best == nil ? lacksSuccessorSinceMs ?? nowMs : nil
-        if !context.hasAutomaticFailover || changes.failoverPause.isPaused
-            || nowMs - (lacksSuccessorSinceMs ?? nowMs) >= Self.successorWaitMs
-        {
+        let waitedMs: Int = nowMs - (lacksSuccessorSinceMs ?? nowMs)
+        if !context.hasAutomaticFailover || changes.failoverPause.isPaused || waitedMs >= Self.successorWaitMs {
             takeover.acceptCrashDoubt()
         }
     }

@@ -280,7 +280,8 @@ package struct ReplayMachine {
     /// - Parameter mayLast: whether a name leads to a non-transactional table, or nil if no master has answered.
     package mutating func namesChecked(mayLast: Bool?, _ node: NodeConditions, nowMs: Int) -> [Action] {
         guard case .confirmingRollback(let error, let names) = phase else { return [] }
-        if mayLast == nil, nowMs - (lostAtMs ?? 0) < node.masterWaitMs, !node.isStopping {
+        let waitedMs: Int = nowMs - (lostAtMs ?? 0)
+        if mayLast == nil, waitedMs < node.masterWaitMs, !node.isStopping {
             return [.checkNames(names, afterMs: Self.pollIntervalMs)]
         }
         return send(mayLast == false ? error : .partlyRolledBack)

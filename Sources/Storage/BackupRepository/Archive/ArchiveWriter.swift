@@ -64,7 +64,8 @@ package final class ArchiveWriter {
                     throw OperationFailure("the log continues with \(gtid) after \(last)")
                 }
                 if newEnvironment != nil { try changeEnvironment(before: gtid) }
-                let isEarly: Bool = Int(EventHeader(event)?.timestamp ?? 0) < earliestCommit.seconds
+                let commitSeconds: Int = Int(EventHeader(event)?.timestamp ?? 0)
+                let isEarly: Bool = commitSeconds < earliestCommit.seconds
                 if isEarly { buffer += Self.stamped(event, earliestCommit) } else { buffer += event }
             case .groupContinued: buffer += event
             case .groupEnded(let gtid):

@@ -19,9 +19,8 @@ struct MarkSchedule {
         // The clock may have been set back.
         let sinceMark: Int = abs(time.seconds - lastMark.seconds)
         if isAwaited || sinceMark >= longest { return true }
-        guard min(sinceMark, lastWrite.map { abs(time.seconds - $0.seconds) } ?? .max) >= quietSeconds else {
-            return false
-        }
+        let sinceWrite: Int = lastWrite.map { abs(time.seconds - $0.seconds) } ?? .max
+        guard min(sinceMark, sinceWrite) >= quietSeconds else { return false }
         quietSeconds = min(2 * quietSeconds, longest)
         return true
     }

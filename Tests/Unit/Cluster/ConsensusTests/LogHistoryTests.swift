@@ -97,6 +97,13 @@ private func history(_ entries: [(UInt64, UInt32, UInt64)], isComplete: Bool = t
         #expect(limit.lastApplicablePosition(written: at(2, 2, 12), durable: at(2, 2, 12)) == at(1, 1, 10))
     }
 
+    @Test func `a commit position beyond the journal does not cover the next master's entries`() {
+        var limit = ApplyLimit()
+        #expect(limit.raiseCommitLimit(.upTo(at(1, 1, 36)), applied: .start) == true)
+        limit.linkEnded(written: at(1, 1, 25))
+        #expect(limit.lastApplicablePosition(written: at(2, 2, 30), durable: at(2, 2, 30)) == at(1, 1, 25))
+    }
+
     @Test func `a log that lost its end is whole with all that its leader had, and an entry of that one's epoch`() {
         var tail = LostTailRecovery()
         #expect(tail.hasRecovered(leaderEnd: at(3, 2, 9), epoch: epoch(3), durable: at(1, 1, 8)) == false)

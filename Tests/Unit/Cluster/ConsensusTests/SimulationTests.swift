@@ -53,6 +53,7 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
     @Test func `slaves survive purged journals and interrupted snapshots, and a witness its reversion`() {
         let sum = runSeeds(.membership, count: 200, steps: 4000)
         #expect(sum.purges > 100 && sum.snapshots > 20 && sum.interruptedSnapshots > 20 && sum.reversions > 0)
+        #expect(sum.stallsAtGap < 5, "the exception stays rare")
     }
 
     private func readThroughGateway(suspendsMachines: Bool) -> [SimulationOutcome] {
@@ -70,7 +71,7 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
 
     @Test func `a read through a gateway sees every acknowledged write after a suspension`() {
         let violations = readThroughGateway(suspendsMachines: true).compactMap(\.violation)
-        #expect(violations.allSatisfy { $0.hasPrefix("the gateway, at") }, "only reads may fail")
+        #expect(violations.allSatisfy { $0.hasPrefix("a read on the gateway") }, "only reads may fail")
         withKnownIssue("a master that was suspended together with the gateway answers before it learns its fate") {
             #expect(violations == [])
         }

@@ -76,6 +76,13 @@ struct SnapshotMachineTests {
         #expect(!machine.isForced)
     }
 
+    @Test func `a slave that diverges during a rebuild reopens its link, to learn of the present master`() {
+        var machine = fetching()
+        machine.databaseDiverged("why")
+        for _ in [slave, master] { _ = machine.fetchEnded(.failed("broken"), view()) }
+        #expect(machine.tick(view(nowMs: 2000)) == [.suspendLink, .tick(afterMs: 0)])
+    }
+
     @Test func `each donor is tried, and then all again after a pause`() {
         var machine = fetching()
         #expect(machine.fetchEnded(.refused("no"), view()).last == .fetch(from: master, floor: at(50)))
