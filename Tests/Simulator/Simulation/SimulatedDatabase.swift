@@ -225,10 +225,19 @@ final class SimulatedDatabase {
         }
     }
 
+    /// Whether the forced side began with these entries, and the other side has committed them since.
+    private func isCommittedOnBothSides(_ count: Int) -> Bool {
+        guard let base = cluster.forced?.base, count <= node.log.count, count >= applied else { return false }
+        let entries: ArraySlice<Entry> = node.log.entries[..<count]
+        return base.starts(with: entries) && cluster.checker.committed.starts(with: entries)
+    }
+
     /// The tables have this many of the log's entries.
     func show(_ count: Int) {
         // A node that has given way shows the history of its former side until it is rebuilt.
-        if !node.folder.hasYielded { node.check { $0.applied(node.name, node.log, from: applied, to: count) } }
+        if !node.folder.hasYielded, !isCommittedOnBothSides(count) {
+            node.check { $0.applied(node.name, node.log, from: applied, to: count) }
+        }
         applied = max(applied, min(count, node.log.count))
     }
 }

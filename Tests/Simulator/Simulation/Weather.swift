@@ -125,9 +125,8 @@ struct Weather {
         case .snapshotWithoutFloor:
             rebuildWeight = 6
             purgePercent = 60
-        case .snapshotAcrossSplit, .commitLimitOutlastsLink:
-            rebuildWeight = 3
-            isThrottled = true
+        case .snapshotAcrossSplit: rebuildWeight = 3
+
         case .witnessNotReminded:
             stopFaults()
             revertWeight = 6
