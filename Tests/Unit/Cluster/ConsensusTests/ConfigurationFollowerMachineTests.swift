@@ -11,7 +11,8 @@ struct ConfigurationFollowerMachineTests {
 
     /// A member that follows node 1 in epoch 3, and has version 5.
     private var view: ConfigurationFollowerMachine.View {
-        .init(copy: stamped(3, 5), epoch: epoch(3), leader: node(1), isLeader: false, side: SplitSide(own: node(3), list: MemberList(memberSet([1, 2, 3])), undone: nil))
+        let side = SplitSide(own: node(3), list: MemberList(memberSet([1, 2, 3])), undone: nil)
+        return .init(copy: stamped(3, 5), epoch: epoch(3), leader: node(1), isLeader: false, side: side)
     }
 
     @Test func `a member stores only later versions, and only from its present master`() {
