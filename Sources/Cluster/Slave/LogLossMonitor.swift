@@ -39,7 +39,7 @@ import Snapshots
 
     private func checkRecoveryFromSplit() {
         guard context.directory.state.yieldedToRival, case .receiving = slave.link.state, slave.link.hasHeartbeatOnLink,
-            let heartbeat = slave.link.lastHeartbeat, !slave.snapshot.isForced,
+            let heartbeat = slave.link.lastHeartbeat, !slave.snapshot.hasDiverged,
             splitRecovery.hasRecovered(
                 leaderEnd: heartbeat.position,
                 epoch: slave.link.epoch,

@@ -15,7 +15,7 @@ extension SlaveRole: SnapshotJoiner {
     func considerSnapshot() {
         // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges
         // from its own.
-        if snapshot.isForced, link.isJoined {
+        if snapshot.hasDiverged, link.isJoined {
             if !mayBeNeededForTakeover { snapshot.beginForcedSnapshot() }
             return
         }

@@ -85,7 +85,7 @@ package struct ReplicaMachine: Sendable {
     package var isUnstarted: Bool { if case .unstarted = phase { true } else { false } }
     package var awaitsSnapshot: Bool { phase == .unstarted(awaitsSnapshot: true) }
 
-    /// Whether the database's position has been read, and the journal is known to continue it.
+    /// Whether a reconciliation has succeeded since the database started, and no further one is running.
     package var isReconciled: Bool { if case .applying = phase { true } else { false } }
 
     package var isDatabaseUp: Bool {

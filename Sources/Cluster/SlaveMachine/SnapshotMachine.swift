@@ -16,6 +16,8 @@ package struct SnapshotMachine: Sendable {
         /// The last transaction before the one that cannot be applied, or nil if an operator has asked for the rebuild.
         package let after: Position?
 
+        var isAutomatic: Bool { after != nil }
+
         package init(floor: Position, after: Position?) {
             self.floor = floor
             self.after = after
@@ -105,7 +107,7 @@ package struct SnapshotMachine: Sendable {
 
     // MARK: Status
 
-    package var isForced: Bool { divergence != nil }
+    package var hasDiverged: Bool { divergence != nil }
 
     package var isInProgress: Bool {
         switch phase {
@@ -141,7 +143,8 @@ package struct SnapshotMachine: Sendable {
 
     // MARK: Beginning
 
-    /// The database has transactions that the cluster's log lacks, so only a snapshot of the master can repair it.
+    /// The database has transactions that the cluster's log lacks, so only a snapshot can repair it. Every fetch that
+    /// begins from now on asks the master.
     package mutating func databaseDiverged(_ reason: String) { divergence = reason }
 
     /// Call this once the master is reachable.
@@ -190,13 +193,13 @@ package struct SnapshotMachine: Sendable {
         let isNew: Bool = failureReason != obstacle
         failureReason = obstacle
         earliestStartMs = view.nowMs + backoff.initialMs
-        phase = .idle
+        becomeIdle()
         return isNew ? [.report(.notReplaceable(obstacle))] : []
     }
 
     /// The database applies again by itself, so it needs no automatic rebuild.
     package mutating func applyFailureCleared() -> [Action] {
-        guard purpose?.rebuild?.after != nil else { return [] }
+        guard purpose?.rebuild?.isAutomatic == true else { return [] }
         switch phase {
         case .idle, .checking, .replacing, .stopped: return []
         case .queued, .fetching, .pausing:
@@ -220,7 +223,7 @@ package struct SnapshotMachine: Sendable {
         phase = .queued(purpose, reason: reason, sinceMs: view.nowMs)
         // During a rebuild, the node's acknowledgements still count, unless it has diverged meanwhile. Any other link
         // is stuck, and must be reopened before the master's grant can arrive.
-        let keepsReceiving: Bool = hasConsistentLog(isLogEndKnown: view.isLogEndKnown) && !isForced
+        let keepsReceiving: Bool = hasConsistentLog(isLogEndKnown: view.isLogEndKnown) && !hasDiverged
         // A reopened link has no turn yet, so the next tick decides about that.
         return keepsReceiving ? fetchIfItsTurn(view) : [.suspendLink, .tick(afterMs: 0)]
     }
@@ -249,14 +252,14 @@ package struct SnapshotMachine: Sendable {
     /// The end of a diverged log means nothing, so any position will do. The donor must then be the master.
     private func floor(for purpose: Purpose, _ view: SnapshotView) -> Position {
         if let rebuild = purpose.rebuild { return rebuild.floor }
-        return isForced ? .start : view.logEnd
+        return hasDiverged ? .start : view.logEnd
     }
 
     private func donors(for purpose: Purpose, _ view: SnapshotView) -> [NodeStatus] {
         let floor: Position = floor(for: purpose, view)
-        if purpose.rebuild != nil { return view.donors(reaching: floor, includesSlaves: true) }
+        if purpose.rebuild != nil { return view.donors(reaching: floor, includesSlaves: !hasDiverged) }
         // Only the master is certain to have everything that this node may have acknowledged.
-        guard !isForced, let acknowledged = view.acknowledged else {
+        guard !hasDiverged, let acknowledged = view.acknowledged else {
             return view.donors(reaching: floor, includesSlaves: false)
         }
         return view.donors(reaching: max(floor, acknowledged), includesSlaves: lastSlaveSnapshot != floor)
@@ -296,7 +299,7 @@ package struct SnapshotMachine: Sendable {
         phase = .pausing(purpose, failure: failure, untilMs: view.nowMs + delayMs)
         // An elected node donates only once a majority has its log, and it may need this node's acknowledgement for
         // that.
-        let helpsTakeover: Bool = isForced && view.isLogEndKnown && view.nodes.contains(where: \.isInTakeover)
+        let helpsTakeover: Bool = hasDiverged && view.isLogEndKnown && view.nodes.contains(where: \.isInTakeover)
         return [.report(.attemptFailed(failure, retryMs: delayMs)), .tick(afterMs: delayMs)]
             + (helpsTakeover ? [.resumeLink] : [])
     }

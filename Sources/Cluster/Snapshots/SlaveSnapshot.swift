@@ -31,7 +31,7 @@ package import SlaveMachine
     // MARK: Status
 
     package var isInProgress: Bool { machine.isInProgress }
-    package var isForced: Bool { machine.isForced }
+    package var hasDiverged: Bool { machine.hasDiverged }
     package var failureReason: String? { machine.failureReason }
 
     /// A phrase that describes the snapshot's progress, or nil if none is in progress.

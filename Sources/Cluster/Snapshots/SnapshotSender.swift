@@ -1,4 +1,5 @@
 package import ClusterModel
+import Consensus
 import DataDirectory
 package import Digests
 import Dispatch
@@ -27,7 +28,7 @@ extension StreamHash: StreamDigest {}
     package let kind: SnapshotKind
     /// The name of the node that receives the snapshot.
     package let joinerName: String
-    let joinerID: NodeID?
+    private let joinerID: NodeID?
     private let onFinished: @LoopActor (Outcome) -> Void
     private var source: SnapshotSource?
     /// The replica being copied, if this node is a slave.
@@ -84,9 +85,15 @@ extension StreamHash: StreamDigest {}
         }
     }
 
+    /// This node may change sides while the request waits or runs.
+    var splitRefusal: LinkRefusal? {
+        guard let joinerID, context.splitSide.excludes(joinerID) else { return nil }
+        return LinkRefusal(.snapshotFailed, "node \(context.id) is on the other side of a forced promotion")
+    }
+
     private func startCopy() {
         guard let target = context.adminTarget else { return fail("the donor's database is down") }
-        if let refusal = server.refusal(kind) { return fail(refusal.explanation) }
+        if let refusal = server.refusal(kind) ?? splitRefusal { return fail(refusal.explanation) }
         context.log.notice("giving a snapshot", ["to": joinerName, "kind": "\(kind)"])
         beganMs = EventLoop.nowMs()
         replica = server.donor.replicaToCopy
@@ -175,6 +182,7 @@ extension StreamHash: StreamDigest {}
     }
 
     private func finish(_ summary: SnapshotSummary) {
+        if let splitRefusal { return fail(splitRefusal.explanation) }
         context.counters.snapshotSendTimes.add(microseconds: (EventLoop.nowMs() - beganMs) * 1000)
         context.log.notice(
             "snapshot given",

@@ -1,6 +1,5 @@
 package import AdminAPI
 import ClusterModel
-import Consensus
 package import EventLoop
 import NodeConfig
 package import NodeCore
@@ -33,11 +32,7 @@ package import Replication
 
     /// Starts, queues or refuses a snapshot request.
     package func enqueue(_ giving: SnapshotSender) {
-        if let refusal = refusal(giving.kind) { return giving.refuse(refusal) }
-        if let joiner = giving.joinerID, context.splitSide.excludes(joiner) {
-            let reason: String = "node \(context.id) is on the other side of a forced promotion"
-            return giving.refuse(LinkRefusal(.snapshotFailed, reason))
-        }
+        if let refusal = refusal(giving.kind) ?? giving.splitRefusal { return giving.refuse(refusal) }
         queue.enqueue(ObjectIdentifier(giving))
         senders[ObjectIdentifier(giving)] = giving
         if queue.current == ObjectIdentifier(giving) { giving.begin() } else { reportQueuePositions() }

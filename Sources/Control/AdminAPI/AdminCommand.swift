@@ -53,8 +53,8 @@ package enum AdminCommand: Equatable, Sendable {
     case redeemToken(TokenProof)
     /// `.control`, whose reply is an `AdminReply` as JSON.
     case control(AdminRequest)
-    /// A request in the form of `.config`, `.backup`, `.import` or `.rotate`, whose reply is a table. The line is kept
-    /// for a relay.
+    /// A request in the released form of `.config`, `.backup`, `.import` or `.rotate`, whose reply is a table. The line
+    /// is kept for a relay.
     case released(AdminRequest, line: String)
     /// Runs a command on another member.
     indirect case relayed(to: NodeID, AdminCommand)
@@ -78,7 +78,7 @@ package enum AdminCommand: Equatable, Sendable {
         }
     }
 
-    /// The command as the audit log records it. Nil if it is not audited.
+    /// The command as the audit log records it, or nil if it is not audited. A relay parses this text as a dot command.
     package var auditText: String? {
         switch self {
         case .status, .nodes, .events, .digests, .sessions, .settings, .overview, .history, .inspect, .reach,

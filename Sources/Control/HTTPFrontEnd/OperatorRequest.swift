@@ -48,12 +48,13 @@ struct OperatorRequest {
     /// Answers with the sessions of this moment, or with the history from the parameter `since` on.
     func reportActivity() {
         logIn { client in
-            let times: [Moment?] = [request.query["since"], request.query["until"]].map {
-                $0.map { Moment($0) ?? Moment(ago: $0 + " ago") } ?? Moment(seconds: Moment.now.seconds + 1)
+            func moment(_ parameter: String) -> Moment? {
+                // The default lies after the present second, so that a period includes it.
+                guard let text = request.query[parameter] else { return Moment(seconds: Moment.now.seconds + 1) }
+                return Moment(text) ?? Moment(ago: text + " ago")
             }
-            guard let since = times[0], let until = times[1],
-                request.query["since"] != nil || request.query["until"] == nil
-            else {
+            let lacksStart: Bool = request.query["since"] == nil && request.query["until"] != nil
+            guard let since = moment("since"), let until = moment("until"), !lacksStart else {
                 return sendError(
                     .badRequest,
                     "since and until are times, such as 2026-01-31T12:00:00Z, or ages, such as 2h"

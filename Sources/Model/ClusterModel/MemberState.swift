@@ -1,13 +1,17 @@
 /// The state of a node, as `.nodes` shows it and as nodes report it to each other. Clients rely on the names, so they
 /// must not change.
 package enum MemberState: Hashable, Sendable, CustomStringConvertible {
-    case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining,
-        takingOver, applyFailed
-    case takingSnapshot, needsSnapshot, refused, journalFailed, databaseDown, databaseFailed, databaseSilent, diskFull
-    case diskStalled, copy
+    case serving, starting, stopping, removed, streaming, catchingUp, voting, unknown, joining, rejoining
+    case takingOver, applyFailed, takingSnapshot, needsSnapshot, refused, journalFailed
+    case databaseDown, databaseFailed, databaseSilent, diskFull, diskStalled
+    /// The node has no link to its master.
+    case away
+    /// The node runs on a copy of another member's data directory.
+    case copy
     /// A state that this release does not know, reported by a node that runs a newer one.
     case other(String)
 
+    /// A state that is missing here is read as `other`.
     private static let knownStates: [MemberState] = [
         .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining,
         .rejoining, .takingOver, .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown,

@@ -2,7 +2,8 @@
 package enum ReportedRole: String, Codable, Sendable, CaseIterable {
     case master
     case slave
-    /// The node knows of no master, or has won an election and does not serve as master yet.
+    /// The node knows of no master although failover is automatic, or has won an election and does not serve as master
+    /// yet.
     case candidate
     case witness
 }

@@ -325,7 +325,7 @@ extension SimulatedNode {
     }
 
     private func considerSnapshot() {
-        if snapshot.machine.isForced, following.leader != nil {
+        if snapshot.machine.hasDiverged, following.leader != nil {
             // An elected node donates only once a majority has its log, and may need this node for that.
             let mayBeNeeded: Bool =
                 following.gone == nil && (following.heartbeat == nil || following.nodes.contains(where: \.isInTakeover))

@@ -76,7 +76,7 @@ final class SimulatedSnapshot {
     private func perform(_ action: SnapshotMachine.Action) {
         switch action {
         case .checkContents:
-            neededCount = machine.isForced ? 0 : node.log.purgedCount
+            neededCount = machine.hasDiverged ? 0 : node.log.purgedCount
             perform(machine.checked(.succeeded, view))
         case .suspendLink: node.suspendLink(true)
         case .resumeLink: node.suspendLink(false)
@@ -137,7 +137,7 @@ extension SimulatedNode {
 
     /// A diverged slave still acknowledges for a node that takes over, but cannot succeed one with manual failover.
     private var hasGivenUpLog: Bool {
-        let helpsTakeover: Bool = snapshot.machine.isForced && cluster.options.scenario != .manual
+        let helpsTakeover: Bool = snapshot.machine.hasDiverged && cluster.options.scenario != .manual
         return !helpsTakeover && !snapshot.machine.hasConsistentLog(isLogEndKnown: true)
     }
 

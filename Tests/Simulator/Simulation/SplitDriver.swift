@@ -181,7 +181,7 @@ extension SimulatedNode {
     }
 
     func lookAtSplit() {
-        guard folder.hasYielded, following.isMatched, !snapshot.machine.isForced, let leader = following.leader,
+        guard folder.hasYielded, following.isMatched, !snapshot.machine.hasDiverged, let leader = following.leader,
             let heartbeat = following.heartbeat,
             following.splitTail.hasRecovered(
                 leaderEnd: heartbeat.position,

@@ -161,7 +161,7 @@ import SchemaCatalog
         connection.readTables(copy.columnsQuery) { [weak self] result in
             switch result {
             case .success(let tables):
-                self?.run(copy, columns: tables.flatMap(\.columns).map(\.name), lockHolder: lockHolder, done: done)
+                self?.run(copy, columns: (tables.first?.columns ?? []).map(\.name), lockHolder: lockHolder, done: done)
             case .failure(let error): self?.unlock(lockHolder) { _ in done(.failure("\(error)")) }
             }
         }

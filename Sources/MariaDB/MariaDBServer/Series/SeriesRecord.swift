@@ -94,8 +94,9 @@ package struct SeriesRecord: Equatable, Codable, Sendable {
         let names: [String] = System.entries(of: datadir).filter {
             $0.hasPrefix("binlog.") && Int($0.dropFirst("binlog.".count)) != nil
         }
+        let versionOffset: Int = 25
         return names.sorted { ($0.count, $0) > ($1.count, $1) }.lazy.compactMap { name in
-            System.read(datadir + "/" + name, from: 25, bytesMax: 50).flatMap {
+            System.read(datadir + "/" + name, from: versionOffset, bytesMax: 50).flatMap {
                 ServerSeries(version: String(decoding: $0, as: UTF8.self))
             }
         }.first

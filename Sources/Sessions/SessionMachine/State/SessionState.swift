@@ -740,7 +740,7 @@ package struct SessionState {
         case .succeeded, .failed:
             transactionIDs.masterReplied(id: id, isTransactionOpen: forwarding.session.pins.contains(.transaction))
         case .connectionLost, .commitInDoubt, .stateLost:
-            transactionIDs.masterLost(endsTransaction: statement.classification.endsTransaction)
+            transactionIDs.masterLost(statementEndsTransaction: statement.classification.endsTransaction)
         case .rejected, .masterUnreachable: break
         }
         switch outcome {

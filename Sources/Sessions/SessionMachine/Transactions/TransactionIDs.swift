@@ -23,8 +23,8 @@ package struct TransactionIDs {
         openOnMasterID = isTransactionOpen ? id ?? openOnMasterID : nil
     }
 
-    mutating func masterLost(endsTransaction: Bool) {
-        if !endsTransaction { missingID = missingID ?? openOnMasterID }
+    mutating func masterLost(statementEndsTransaction: Bool) {
+        if !statementEndsTransaction { missingID = missingID ?? openOnMasterID }
         openOnMasterID = nil
     }
 }

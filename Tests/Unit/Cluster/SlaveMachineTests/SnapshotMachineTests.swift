@@ -63,6 +63,15 @@ struct SnapshotMachineTests {
         #expect(machine.tick(view(hasTurn: false)).last == .fetch(from: slave, floor: at(50)))
     }
 
+    @Test func `an operator's request that fails its check lets no later rebuild skip the queue`() {
+        var machine = SnapshotMachine()
+        machine.skipQueue()
+        _ = machine.begin(rebuild, reason: "why", nowMs: 0)
+        _ = machine.checked(.failure("foreign"), view())
+        _ = machine.begin(rebuild, reason: "why", nowMs: 2000)
+        #expect(machine.checked(.succeeded, view(nowMs: 2000, hasTurn: false)) == [])
+    }
+
     @Test func `only the master replaces diverged data, at any position`() {
         var machine = SnapshotMachine()
         machine.databaseDiverged("why")
@@ -73,7 +82,7 @@ struct SnapshotMachineTests {
             machine.fetchEnded(.ready(at(5), .physical), view()).last == .install(at(5), .physical, savesBinlog: true)
         )
         #expect(machine.restoreCompleted().last == .divergedDataReplaced)
-        #expect(!machine.isForced)
+        #expect(!machine.hasDiverged)
     }
 
     @Test func `a slave that diverges during a rebuild reopens its link, to learn of the present master`() {
@@ -81,6 +90,7 @@ struct SnapshotMachineTests {
         machine.databaseDiverged("why")
         for _ in [slave, master] { _ = machine.fetchEnded(.failed("broken"), view()) }
         #expect(machine.tick(view(nowMs: 2000)) == [.suspendLink, .tick(afterMs: 0)])
+        #expect(machine.tick(view(nowMs: 2000)) == [.fetch(from: master, floor: at(50))])
     }
 
     @Test func `each donor is tried, and then all again after a pause`() {
