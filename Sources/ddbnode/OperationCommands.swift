@@ -43,11 +43,13 @@ struct OperationOptions: ParsableArguments {
     func run(
         target named: String? = nil,
         takesSwitch: Bool = false,
+        cutsWork: Bool = false,
         _ request: (_ target: Int?, _ connected: Int) -> OperationPlan.Request
     ) throws {
         if let switchWord, !takesSwitch { throw ValidationError("Unexpected argument '\(switchWord)'") }
         try cluster.run(at: try endpoint.map(parseEndpoint)) { client, terminal in
-            let runner = OperationRunner(client, terminal, timeoutSeconds: timeout ?? 300)
+            var runner = OperationRunner(client, terminal, timeoutSeconds: timeout ?? 300)
+            runner.cutsWork = cutsWork
             try runner.run(isConfirmed: yes, isDryRun: dryRun) { (overview) throws(CommandFailure) in
                 guard let name = named ?? target else { return request(nil, overview.reportedBy) }
                 let matches: [Int] = Int(name).map { [$0] } ?? overview.memberIDs(named: name)
@@ -73,6 +75,7 @@ struct SwitchoverCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The new master's ID or host name (default: the most advanced slave).", valueName: "id"))
     var to: String?
     @Option(help: ArgumentHelp("Move the master to this site.", valueName: "name")) var site: String?
+    @Flag(help: "Don't wait for running events and dumps, which the switchover then cuts.") var force: Bool = false
     @OptionGroup var operation: OperationOptions
 
     func validate() throws {
@@ -81,7 +84,9 @@ struct SwitchoverCommand: ParsableCommand {
         }
     }
     func run() throws {
-        try operation.run(target: to) { target, _ in site.map { .switchoverToSite($0) } ?? .switchover(to: target) }
+        try operation.run(target: to, cutsWork: force) { target, _ in
+            site.map { .switchoverToSite($0) } ?? .switchover(to: target)
+        }
     }
 }
 

@@ -330,6 +330,7 @@ import SystemIO
         delegate.preAuthLimiter.unregister(slave)
         slaves.removeAll { $0 === slave }
         guard let member = slave.member else { return }
+        delegate.elections.followerLinkLost(member.id)
         shipping.pacer.remove(member.id)
         let now = EventLoop.nowMs()
         progress.linkEnded(of: member.id, heardAtMs: now - slave.lastSeenMs(nowMs: now))

@@ -144,6 +144,21 @@ package import Telemetry
     /// Records a follower's response to the heartbeat that was sent at `sentMs`.
     package func recordHeartbeatReply(from id: NodeID, sentMs: Int) {
         election.recordHeartbeatAck(from: id, sentMs: sentMs)
+        publishLease()
+    }
+
+    package func followerLinkLost(_ id: NodeID) {
+        election.followerDisconnected(id)
+        publishLease()
+    }
+
+    private func publishLease() {
+        let endMs: Int = election.leaseEndMs(
+            context.membership.memberSet,
+            othersMayElect: context.hasAutomaticFailover,
+            nowMs: EventLoop.nowMs()
+        )
+        context.leaderLease.set(endMs: endMs)
     }
 
     package func observeEpoch(_ epoch: Epoch) { perform(election.observeEpoch(epoch, nowMs: EventLoop.nowMs())) }
@@ -188,6 +203,7 @@ package import Telemetry
 
     private func scheduleTick() {
         guard !isStopped else { return }
+        publishLease()
         context.loop.cancel(tickTimer)
         // A leader, or a node without a voter state or a stored vote, cannot act on the election deadline, so it polls
         // at a fixed interval.
@@ -207,6 +223,8 @@ package import Telemetry
 
     /// Performs the actions in order. Messages for `asker` are returned as the response to its request.
     private func perform(_ actions: [Election.Action], answering asker: NodeID?) -> [ElectionReply] {
+        // The lease must end before a vote or an offer leaves this node.
+        publishLease()
         var answer: [ElectionReply] = []
         var isOnDisk = true
         for action in actions {

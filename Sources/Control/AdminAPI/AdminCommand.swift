@@ -25,7 +25,7 @@ package enum AdminCommand: Equatable, Sendable {
     /// Makes this node master by force, and declares the unreachable nodes lost, so that it never gives way to them.
     case promoteAfterSiteLoss
     /// Makes another node master. Without an ID, the most up-to-date slave is chosen.
-    case switchover(NodeID?)
+    case switchover(NodeID?, LastingWork.Patience = .wait)
     /// Pauses automatic failover on all nodes.
     case pause
     case resume
@@ -97,7 +97,8 @@ package enum AdminCommand: Equatable, Sendable {
         case .rebuild: "rebuild"
         case .promote(let force): force ? "promote force" : "promote"
         case .promoteAfterSiteLoss: "promote site-lost"
-        case .switchover(let id): id.map { "switchover \($0)" } ?? "switchover"
+        case .switchover(let id, let patience):
+            "switchover" + (id.map { " \($0)" } ?? "") + (patience == .wait ? "" : " \(patience.rawValue)")
         case .pause: "pause"
         case .resume: "resume"
         case .acknowledge: "acknowledge"

@@ -8,7 +8,7 @@ package enum AdminResult: Sendable {
     case removed(NodeID, NodeAddress)
     case rebuildBegun(from: Position)
     case promoted(NodeID, Epoch, without: AbsentVoters?)
-    case switchedOver(to: NodeID, NodeAddress, tookMs: Int)
+    case switchedOver(to: NodeID, NodeAddress, tookMs: Int, cut: [LastingWork] = [])
     case failoverPaused(Bool)
     /// The nodes whose report of cut-off writes was cleared, and those that did not answer.
     case acknowledged([NodeID], unanswered: [NodeID])
@@ -60,11 +60,12 @@ package enum AdminResult: Sendable {
                 .text("keeps", absent.logEnd?.description ?? "-"),
             ]
             return .fields(fields + (absent.mayHaveLostWrites ? [.text("lost", "what-was-beyond")] : []))
-        case .switchedOver(let id, let address, let tookMs):
-            return .fields([
+        case .switchedOver(let id, let address, let tookMs, let cut):
+            let fields: [ReplyField] = [
                 .number("master", UInt64(id.rawValue)), .text("address", address.description),
                 .number("took_ms", UInt64(tookMs)),
-            ])
+            ]
+            return .fields(fields + (cut.isEmpty ? [] : [.text("cut", LastingWork.labels(cut))]))
         case .failoverPaused(let isPaused): return .fields([.text("failover", isPaused ? "paused" : "resumed")])
         case .acknowledged(let cleared, let unanswered):
             let lists: [String] = [cleared, unanswered].map { Self.commaSeparated($0.map { "\($0)" }) }

@@ -44,6 +44,9 @@ package struct Inspection: Equatable, Sendable {
         case obstacle
         /// The accounts of the users that have a local one, as `user@host`, each with its host.
         case account
+        /// From a master: the sessions that a failover would end, as kinds of state, a colon and an account, each with
+        /// their number.
+        case sessionsAtRisk = "sessions_at_risk"
         /// The fingerprints of keys.
         case fingerprint
         /// The reason why a part of the inspection failed.

@@ -15,6 +15,9 @@ package struct OperationRunner {
     private let terminal: Terminal
     private let timeoutSeconds: Int
 
+    /// Whether a switchover that the operator has asked for cuts running events and dumps.
+    package var cutsWork: Bool = false
+
     package init(_ client: ClusterClient, _ terminal: Terminal, timeoutSeconds: Int) {
         self.client = client
         self.terminal = terminal
@@ -53,7 +56,7 @@ package struct OperationRunner {
             terminal.say("[\(index + 1)/\(plan.steps.count)] \(step.sentence)")
             do throws(CommandFailure) {
                 if request == .rollingRestart { try waitUntilWorking(before.members.map(\.id)) }
-                try perform(step, of: plan)
+                try perform(step, of: plan, patience: patience(for: request))
             } catch {
                 let left = plan.steps.count - index - 1
                 throw CommandFailure(error.message + (left > 0 ? "\nThe remaining steps (\(left)) were not run." : ""))
@@ -101,12 +104,22 @@ package struct OperationRunner {
         return node
     }
 
-    private func perform(_ step: OperationPlan.Step, of plan: OperationPlan) throws(CommandFailure) {
+    /// A switchover that is a step of another operation must not leave that operation unfinished.
+    private func patience(for request: OperationPlan.Request) -> LastingWork.Patience {
+        switch request {
+        case .switchover, .switchoverToSite: cutsWork ? .force : .wait
+        default: .eventually
+        }
+    }
+
+    private func perform(_ step: OperationPlan.Step, of plan: OperationPlan, patience: LastingWork.Patience)
+        throws(CommandFailure)
+    {
         let mayRestartMaster: Bool = !plan.steps.contains { if case .switchover = $0 { true } else { false } }
         let followsPromotion: Bool = plan.steps.contains { if case .promote = $0 { true } else { false } }
         let cluster = try client.overview()
         switch step {
-        case .switchover(let from, let to): try switchOver(from: from, to: to)
+        case .switchover(let from, let to): try switchOver(from: from, to: to, patience)
         case .chooseSeries(let series):
             try UpgradeClient(client, terminal, timeoutSeconds: timeoutSeconds).choose(series)
         case .promote(let id, let force, let isSiteLost):
@@ -133,10 +146,17 @@ package struct OperationRunner {
         }
     }
 
-    func switchOver(from: Int, to: Int) throws(CommandFailure) {
+    func switchOver(from: Int, to: Int, _ patience: LastingWork.Patience) throws(CommandFailure) {
         // Writes wait while the new master catches up, so a large backlog must be gone first.
         try waitUntilWorking([to])
-        try client.run(.switchover(nodeID(to)), on: from)
+        let cluster: ClusterOverview = try client.overview()
+        // A master of release 0.4.0 waits for no work, and no node of that release relays the word.
+        let isUnderstood: Bool = [from, cluster.reportedBy].allSatisfy {
+            cluster.member($0)?.features.contains(.switchoverPatience) == true
+        }
+        if let cut = try client.run(.switchover(nodeID(to), isUnderstood ? patience : .wait), on: from)["cut"] {
+            terminal.warn("the switchover has cut this work, which may have to be repeated: \(cut)")
+        }
         try client.wait(for: "node \(from) to follow node \(to)", seconds: timeoutSeconds, terminal) {
             let now = try? client.overview()
             return now?.member(from)?.isMaster == true

@@ -112,7 +112,11 @@ package struct UpgradeClient {
             }
         case .choose(let series): try choose(series)
         case .switchover(let from, let to):
-            try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(from: from, to: to)
+            try OperationRunner(client, terminal, timeoutSeconds: timeoutSeconds).switchOver(
+                from: from,
+                to: to,
+                .eventually
+            )
         case .finish: try changeRecord { $0.isFinished = true }
         case .forget:
             try changeRecord {

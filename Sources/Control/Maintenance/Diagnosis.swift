@@ -56,6 +56,7 @@ package struct Diagnosis: Sendable {
         checkDifferences(cluster, stores, sharedKeys: sharedKeys)
         checkConfiguration(cluster)
         if let facts = cluster.master.flatMap({ stores[$0.id] }) { findings += Self.gatewayFindings(cluster, facts) }
+        if let facts = cluster.master.flatMap({ stores[$0.id] }), cluster.members.count > 1 { checkSessions(facts) }
         for node in cluster.members {
             guard let facts = inspections[node.id] else { continue }
             checkMachine(of: node, facts)
@@ -103,6 +104,24 @@ package struct Diagnosis: Sendable {
 
     private mutating func add(_ check: String, _ nodes: [Int], _ message: String, _ fix: String) {
         findings.append(Finding(check: check, nodes: nodes, message: message, fix: fix))
+    }
+
+    /// - Parameter facts: those of the master.
+    private mutating func checkSessions(_ facts: Inspection) {
+        for (name, count) in facts.all(.sessionsAtRisk) {
+            let kinds: Substring = name.prefix { $0 != ":" }
+            let account: Substring = name.dropFirst(kinds.count + 1)
+            let sessions: String = count == "1" ? "1 open session" : "\(count) open sessions"
+            add(
+                "sessions",
+                [],
+                "A failover would end \(sessions) of the account \(account), because of this state: \(kinds).",
+                """
+                Make sure that this application connects again after a lost connection, or that a supervisor restarts \
+                it.
+                """
+            )
+        }
     }
 
     /// A node that is down is left to `checkHealth`.

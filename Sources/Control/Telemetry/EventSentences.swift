@@ -52,6 +52,7 @@ package enum EventSentences {
         "the node did not start with the cluster's values":
             "The node did not start with the new value of {keys}, and uses the former: {why}.",
         "a node was removed from the cluster": "Node {node} at {address} was removed from the cluster.",
+        "a switchover has cut running work": "The switchover has cut {work}.",
         "a node took the place of another, whose data folder is gone":
             "Node {node} replaced node {gone}, which had lost its data directory.",
         "two clusters have this name": "Two clusters have the same name: {why}.",

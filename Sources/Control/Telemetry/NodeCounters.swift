@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// The node's counters and latencies since its start.
 package struct NodeCounters: Sendable {
     /// How long each group of commits waited, after reaching the master's disk, until a quorum of nodes had stored it.
@@ -30,6 +32,8 @@ package struct LoopCounters: Sendable {
     package var parkedSessionCount: Int = 0
     /// The transactions that were lost with a master, by whether their replay succeeded.
     package var completedReplayCount = 0, failedReplayCount = 0
+    /// The sessions that a change of master has ended, by the first kind of state that each has lost.
+    package var endedSessionCounts: [StateKind: Int] = [:]
     /// How late the event loop's timer fired, sampled once a second.
     package var timerDelays = LatencyHistogram()
 
@@ -42,6 +46,7 @@ package struct LoopCounters: Sendable {
         parkedSessionCount += other.parkedSessionCount
         completedReplayCount += other.completedReplayCount
         failedReplayCount += other.failedReplayCount
+        endedSessionCounts.merge(other.endedSessionCounts, uniquingKeysWith: +)
         timerDelays.add(other.timerDelays)
     }
 }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 extension PrometheusWriter {
     /// Writes the metrics that nodes and gateways have in common.
     package mutating func writeSessionMetrics(_ loops: [LoopCounters], clientCount: Int, clientsMax: Int) {
@@ -37,6 +39,11 @@ extension PrometheusWriter {
             "replays_failed",
             "Transactions whose replay on a new master failed.",
             [("", all.failedReplayCount)]
+        )
+        writeCounters(
+            "sessions_ended",
+            "Sessions that lost their connection with a master, by what else they lost.",
+            StateKind.allCases.map { (Self.formatLabel("lost", $0.rawValue), all.endedSessionCounts[$0, default: 0]) }
         )
         writeGauge("sessions", "Connected clients.", clientCount)
         writeGauge("sessions_max", "The limit on connected clients.", clientsMax)

@@ -6,8 +6,10 @@ package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     package static let controlMessages: Feature = Feature(rawValue: "control-messages")
     /// As master, the node orders the changes of the cluster's configuration.
     package static let orderedConfiguration: Feature = Feature(rawValue: "ordered-configuration")
+    /// The node understands the words `force` and `eventually` of `.switchover`.
+    package static let switchoverPatience: Feature = Feature(rawValue: "switchover-patience")
     /// The features of this release.
-    package static let all: [Feature] = [controlMessages, orderedConfiguration]
+    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience]
 
     package let rawValue: String
 

@@ -30,6 +30,7 @@ package import Telemetry
     package let database: LocalDatabase
     package let replicationLog: ReplicationLog
     package let writeGate = WriteGate()
+    package let leaderLease: LeaderLease = LeaderLease()
     package var isStopping = false
     /// Whether this node leads only to hand its log over. It then follows the rules of automatic failover, whatever
     /// `failover.mode` says.

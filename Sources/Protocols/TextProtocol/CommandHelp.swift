@@ -37,7 +37,7 @@ package struct CommandHelp: Equatable, Sendable {
             "Takes the vote from a slave at once, or withdraws that choice. Prefer ddbnode vote."
         ),
         CommandHelp(
-            ".switchover [<node>]",
+            ".switchover [<node>] [force|eventually]",
             "Makes the given node, or the most advanced one, master without losing writes."
         ),
         CommandHelp(

@@ -170,9 +170,12 @@ enum DotCommandLine: Equatable {
     }
 
     private static func parseSwitchover(_ words: inout ArgumentScanner) -> DotCommandLine? {
-        guard let word = words.next() else { return .command(.admin(.switchover(nil))) }
-        guard word.isDecimal, let id = NodeID(word) else { return nil }
-        return words.commandIfAtEnd(.admin(.switchover(id)))
+        var word: String? = words.next()
+        let id: NodeID? = word.flatMap { $0.isDecimal ? NodeID($0) : nil }
+        if id != nil { word = words.next() }
+        guard let word else { return .command(.admin(.switchover(id))) }
+        guard let patience = LastingWork.Patience(rawValue: word), patience != .wait else { return nil }
+        return words.commandIfAtEnd(.admin(.switchover(id, patience)))
     }
 
     private static func parseForwarded(_ words: inout ArgumentScanner) -> DotCommandLine? {

@@ -330,7 +330,7 @@ final class MySQLReplies: ReplySink {
         if shape == nil, session?.isDriver == true { return closeWhenSent() }
         // This request is an internal step of a client command, and a later step sends the reply.
         if case .noReply? = shape?.kind { return endReply() }
-        if shape?.isCommand == false, environment.disconnects(insteadOf: error) {
+        if shape?.isCommand == false, environment.disconnects(session, insteadOf: error) {
             endReply()
             return closeWhenSent()
         }
@@ -341,6 +341,7 @@ final class MySQLReplies: ReplySink {
         send(told.packet.payload)
         endReply()
         if case .node = error.code { lastNodeError = told.packet }
+        if told.endsConnection { session?.recordDisconnection(with: error) }
         if told.endsConnection || shape?.closesOnError ?? false { closeWhenSent() }
     }
 

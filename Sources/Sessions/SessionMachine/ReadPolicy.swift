@@ -23,11 +23,15 @@ package struct ReadPolicy {
     }
 
     /// Returns the position that a read must see, or nil if the master must first confirm its leadership.
-    package func requiredPosition(forRequest number: UInt64, lastWrite: Position, roleChanges: Int) -> Position? {
+    ///
+    /// - Parameter lacksLease: whether the read runs on a master that may have a successor.
+    package func requiredPosition(forRequest number: UInt64, lastWrite: Position, roleChanges: Int, lacksLease: Bool)
+        -> Position?
+    {
         switch consistency {
         case .local: return .start
-        case .session: return lastWrite
-        case .linearizable:
+        case .session where !lacksLease: return lastWrite
+        case .session, .linearizable:
             guard let confirmation, number <= confirmation.lastRequestNumber,
                 roleChanges == confirmation.roleChangeCount
             else { return nil }

@@ -19,6 +19,8 @@ package struct SessionContext {
     package var unixTimeMs: UInt64 = 0
     /// Whether a new master still reserves AUTO_INCREMENT values for the transactions that are being replayed.
     package var delaysInserts = false
+    /// Whether this master may have a successor, so that it must confirm its leadership before a read.
+    package var lacksLease: Bool = false
     /// Whether flow control limits the rate of write transactions.
     package var isThrottling = false
     package var mayHaveTemporaryIndex = false

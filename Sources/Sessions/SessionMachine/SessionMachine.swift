@@ -193,6 +193,9 @@ package struct SessionMachine {
         guard case .confirmingLeadership(let statement, let lastRequest, let roleChanges) = phase else { return [] }
         guard context.node.roleChangeCount == roleChanges else { return retryStatement(context) }
         switch result {
+        // The sender finds the next master, or this one again.
+        case .failure where state.isForwarded && readPolicy.consistency == .session:
+            return replyWithError(.noLongerMaster)
         case .failure(let error): return backOff(context) ?? replyWithError(error)
         case .success(let position):
             readPolicy.recordConfirmation(position, lastRequest: lastRequest, roleChanges: roleChanges)
@@ -679,7 +682,8 @@ package struct SessionMachine {
             let position = readPolicy.requiredPosition(
                 forRequest: request.number,
                 lastWrite: state.forwarding.session.lastWritePosition,
-                roleChanges: roleChanges
+                roleChanges: roleChanges,
+                lacksLease: context.lacksLease
             )
         else {
             phase = .confirmingLeadership(statement, lastRequest: context.lastRequestNumber, roleChanges: roleChanges)

@@ -74,7 +74,8 @@ struct StatementRouter {
             if kind.isWrite || commits && hasWrittenLocally { return .refused(error) }
         }
         if statement.form.isText, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
-        return consistency == .linearizable && (kind.mayReturnData || localPins.contains(.openHandlers))
+        let needsConfirmation: Bool = consistency == .linearizable || consistency == .session && context.lacksLease
+        return needsConfirmation && (kind.mayReturnData || localPins.contains(.openHandlers))
             ? .consistentRead : .local
     }
 

@@ -71,6 +71,7 @@ package final class ClientSession: IterationEndWork {
     }
     package var isDriver: Bool { scope.state.isDriverClient }
     var gateway: AdmittedGateway? { scope.gateway }
+    var report: SessionReport { SessionReport(scope: scope) }
     var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 
@@ -472,6 +473,12 @@ package final class ClientSession: IterationEndWork {
         if let error { answer(error) } else { answer(fields) }
     }
 
+    /// Call this when a driver loses its connection with this error.
+    package func recordDisconnection(with error: ReplyError) {
+        let isLoginLost: Bool = statementDriver.forwardingExecutor?.isLoginLost == true
+        report.recordEnd(with: error, isLoginLost: isLoginLost)
+    }
+
     /// Closes an idle session with an error.
     func disconnect(with error: ReplyError) {
         scope.replies.failed(error)
@@ -522,7 +529,7 @@ package final class ClientSession: IterationEndWork {
         let connection = statementDriver.localExecutor.connection
         let isReplayable = statementDriver.replayer.canSurviveSwitchover && !statementDriver.delaysSwitchover
         if carriesVariables(graceMs: idleMs) {
-            return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true)
+            return ActiveWork(report.activity, isReplayable: true)
         }
         if holdsReplayable, isReplayable {
             scope.state.holdForSwitchover()
@@ -541,7 +548,7 @@ package final class ClientSession: IterationEndWork {
             connection.owned?.discard()
         }
         guard isActive || holdsNamedLocks else { return nil }
-        let work = ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: isReplayable)
+        let work = ActiveWork(report.activity, isReplayable: isReplayable)
         // The holder of a named lock gets that time to release it, and is then disconnected before the new master can
         // grant it again.
         guard let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs else { return work }
@@ -549,7 +556,7 @@ package final class ClientSession: IterationEndWork {
         guard holdsNamedLocks, !isActive || isIdle && scope.localState.transactionWrites.isEmpty else { return work }
         // While other work may still fail the switchover, the client keeps its lock.
         if holdsReplayable { namedLocksLost() }
-        return ActiveWork(connectionID: work.connectionID, isReplayable: true, isOnlyLock: true)
+        return ActiveWork(work.activity, isReplayable: true, isOnlyLock: true)
     }
 
     /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in
@@ -720,10 +727,8 @@ extension ClientSession: StatementPipeline {
     }
 
     func namedLocksLost() {
-        environment.log.notice(
-            "a client was disconnected, because its named locks are lost",
-            ["session": "\(connectionID)"]
-        )
+        guard client != nil else { return }
+        report.recordEnd(losing: [.namedLocks], "its named locks are lost")
         close()
     }
 

@@ -79,6 +79,7 @@ final class StatementDriver: IterationEndWork {
         } else {
             if context.node.delaysNewWrites { context.delaysSwitchover = delaysSwitchover }
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
+            context.lacksLease = !environment.sharedState.leaderLease.isValid(nowMs: context.nowMs)
             context.isThrottling = environment.sharedState.writeGate.isThrottling
             let inTransaction: Bool = inPlace(&scope.state) { $0.inTransaction }
             context.delaysInserts = environment.sharedState.insertDelay.isActive(
@@ -378,7 +379,8 @@ final class StatementDriver: IterationEndWork {
             scope.machine.readPolicy.requiredPosition(
                 forRequest: number,
                 lastWrite: .start,
-                roleChanges: environment.conditions.roleChangeCount
+                roleChanges: environment.conditions.roleChangeCount,
+                lacksLease: environment.lacksLease
             )
                 != nil,
             environment.role == .master

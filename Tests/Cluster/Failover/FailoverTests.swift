@@ -303,7 +303,8 @@ extension ClusterTier {
                 let words = try cluster.master.connect().refused("NOT-READY", ".switchover")
                 #expect(words.contains("1 transactions or writes stayed open"), "\(words)")
                 // Whoever forgot it can be ended.
-                let connection = words.split(whereSeparator: { !$0.isNumber }).last { $0 != "1" } ?? "-"
+                #expect(words.contains("INSERT INTO"), "\(words)")
+                let connection = try #require(words.firstMatch(of: /session (\d+)/)).1
                 #expect(
                     Processes.shell("\(NodeProcess.binary) console \(cluster.master.data) -e 'KILL \(connection)'").code
                         == 0

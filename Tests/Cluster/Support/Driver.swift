@@ -124,7 +124,17 @@ final class Driver {
 
     /// The rows of all results, their fields between `|`; NULL is `-`.
     @discardableResult func run(_ sql: String) throws(DriverError) -> [String] {
-        guard mysql_real_query(mysql, sql, UInt(sql.utf8.count)) == 0 else { throw Self.error(of: mysql) }
+        try send(sql)
+        return try receive()
+    }
+
+    /// Sends a request, whose reply `receive` waits for.
+    func send(_ sql: String) throws(DriverError) {
+        guard mysql_send_query(mysql, sql, UInt(sql.utf8.count)) == 0 else { throw Self.error(of: mysql) }
+    }
+
+    func receive() throws(DriverError) -> [String] {
+        guard mysql_read_query_result(mysql) == 0 else { throw Self.error(of: mysql) }
         var rows: [String] = []
         while true {
             if let result = mysql_store_result(mysql) {

@@ -66,6 +66,8 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case commitLimitOutlastsLink = "commit-limit-outlasts-link"
     /// A master does not repeat the in-sync set on a witness's new link.
     case witnessNotReminded = "witness-not-reminded"
+    /// A master answers a gateway's reads for as long as it has not stepped down.
+    case readWithoutLease = "read-without-lease"
     /// A gateway's restart forgets the latest master.
     case gatewayForgetsMaster = "gateway-forgets-master"
 
@@ -75,6 +77,7 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     var scenario: Scenario {
         if [.nonVoterPromoted, .preferenceIgnored, .acksJudgedAlone].contains(self) { return .sites }
         if self == .logNotRelayed { return .manual }
+        if self == .readWithoutLease { return .gatewayReads }
         return [
             .forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported, .journalNotCompared,
             .snapshotAcrossSplit, .commitLimitOutlastsLink,

@@ -96,7 +96,7 @@ extension SimulatedNode {
 
     func leaderLost(_ link: Int) {
         guard let place = leading?.peers.first(where: { $0.value.link == link })?.key else { return }
-        leading?.peers[place] = nil
+        if let peer = leading?.peers.removeValue(forKey: place) { election.followerDisconnected(peer.member.id) }
     }
 
     func linkOpened(_ link: Int) {

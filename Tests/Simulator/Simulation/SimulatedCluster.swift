@@ -73,7 +73,8 @@ package final class SimulatedCluster {
             sites?.changesAcks = chance(60)
         case .gatewayReads:
             weather.stopFaults()
-            weather.suspendWeight = options.suspendsMachines ? 1 : 0
+            weather.suspendWeight = 2
+            weather.handOverWeight = 1
             begin(3, nil)
         case .manual:
             begin(voters == 5 ? 5 : 3, nil)

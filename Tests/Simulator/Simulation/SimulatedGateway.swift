@@ -88,12 +88,19 @@ final class SimulatedGateway {
         if !isSuspended { answerReads() }
     }
 
-    /// The master answers from its own database, without asking another node. Otherwise the client gets an error.
+    /// A master with a lease answers from its own database. Any other would confirm its leadership first, as for the
+    /// clients' linearizable reads.
     func answerReads() {
         let reads: [Int] = exchange(&waitingReads, with: [])
         guard let master, master.isUp, master.isServing, !master.isPaused, !cluster.isCut(host, master.place) else {
             return
         }
+        let leaseEndMs: Int = master.election.leaseEndMs(
+            master.memberSet,
+            othersMayElect: master.elects,
+            nowMs: master.nowMs
+        )
+        guard master.nowMs < leaseEndMs || cluster.breaks(.readWithoutLease) else { return }
         for floor in reads {
             cluster.checker.read(master.database.applied, floor: floor, by: "the gateway, at \(master.name),")
             cluster.outcome.reads += 1

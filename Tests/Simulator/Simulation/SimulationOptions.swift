@@ -5,8 +5,6 @@ package struct SimulationOptions: Sendable {
     package var steps: Int
     package var broken: BrokenRule?
     package var scenario: Scenario
-    /// Without this, the scenario `gatewayReads` has no fault.
-    package var suspendsMachines: Bool = true
 
     package init(seed: UInt64, steps: Int, broken: BrokenRule? = nil, scenario: Scenario = .membership) {
         self.scenario = broken?.scenario ?? scenario
@@ -88,8 +86,9 @@ extension SimulationOutcome {
 extension SimulationOptions {
     /// One seed of three has a gateway, unless a promotion is forced.
     var hasGateway: Bool {
+        if scenario == .gatewayReads { return true }
         guard broken == nil else { return broken == .gatewayForgetsMaster }
-        return scenario == .gatewayReads || scenario != .forced && seed % 3 == 0
+        return scenario != .forced && seed % 3 == 0
     }
 
     /// In two seeds of seven, an operator keeps changing the cluster's configuration.

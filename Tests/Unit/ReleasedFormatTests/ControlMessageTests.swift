@@ -47,7 +47,7 @@ struct ControlMessageTests {
         report.role = .slave
         report.lagMs = 1
         report.settings = SettingsSummary()
-        report.features = Feature.all
+        report.features = [.controlMessages, .orderedConfiguration]
         report.gateways = [GatewayStatus(name: "g", address: "h:1", keyID: "k", version: "v", clientCount: 1)]
         let admin: [AdminRequest] = [
             .features, .config(.get), .config(.variable(name: "v")), .config(.history), .config(.change(change)),
@@ -73,7 +73,8 @@ struct ControlMessageTests {
             changes: [LoggedChange(time: "t", gtid: "g", table: "t", kind: "k", rowCount: 1, history: "h")]
         )
         let answers: [AdminReply] = [
-            .features(Feature.all), .settings(ConfigReport(revision: 1, settings: [setting], reloadError: "e")),
+            .features([.controlMessages, .orderedConfiguration]),
+            .settings(ConfigReport(revision: 1, settings: [setting], reloadError: "e")),
             .history([record]), .changed(revision: 1), .jobStarted(id: "j"), .job(.running(progress: "p")),
             .job(.failed("e")), .job(done),
             .archiveEnd(last: gtid, checkedAt: time),
@@ -126,7 +127,8 @@ struct ControlMessageTests {
             .sessions([SessionActivity()]), .activity([1: ActivityReport(period)], failure: "f"),
         ]
         let link: [GatewayMessage] = [
-            .features(Feature.all), .report(.init(instance: "i", name: "n", version: "v", slot: 1, clientCount: 1)),
+            .features([.controlMessages, .orderedConfiguration]),
+            .report(.init(instance: "i", name: "n", version: "v", slot: 1, clientCount: 1)),
             .standing(.init(uuid: "u", promotion: .init(id: 1, atUnixMs: 2), undonePromotionID: 3, removed: ["r"])),
             .killed(request: 1, outcome: .done),
             .heartbeat(.init(epoch: 2, knowsMaster: true, electionTimeoutMs: 1000, slot: 1)),

@@ -157,6 +157,27 @@ package struct Election: Sendable {
         stage = .leader(contact)
     }
 
+    /// A follower's link has closed, after which that follower waits out no election timeout.
+    package mutating func followerDisconnected(_ follower: NodeID) {
+        guard case .leader(var contact) = stage else { return }
+        contact.linkEnded(to: follower)
+        stage = .leader(contact)
+    }
+
+    /// Returns the time until which no other node can be elected, so that this one may answer reads without asking. A
+    /// voter ignores candidates for an election timeout after a heartbeat. A third of that is left for clocks that run
+    /// at other speeds.
+    ///
+    /// - Parameter othersMayElect: false if only an operator can begin an election.
+    package func leaseEndMs(_ memberSet: MemberSet, othersMayElect: Bool, nowMs: Int) -> Int {
+        guard case .leader(let contact) = stage else { return .min }
+        // The target of a transfer gets its votes at once, however late the offer reaches it.
+        guard !isTransferUnfinished(nowMs: nowMs) else { return .min }
+        guard othersMayElect else { return .max }
+        guard let heardMs = contact.lastLinkedMajorityContactMs(memberSet) else { return .min }
+        return heardMs == .max ? .max : heardMs + electionTimeoutMs * 2 / 3
+    }
+
     /// Adopts the epoch of a received message if it is later than the current one.
     package mutating func observeEpoch(_ epoch: Epoch, nowMs: Int) -> [Action] {
         epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : []

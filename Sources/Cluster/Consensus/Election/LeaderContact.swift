@@ -11,6 +11,8 @@ package struct LeaderContact: Equatable, Sendable {
     /// Nil before the first check.
     private var lastCheckedVoters: [NodeID]?
     private var ackedHeartbeatSentMs: [NodeID: Int] = [:]
+    /// The same, for the followers whose link is still open. The others may vote at any moment.
+    private var linkedHeartbeatSentMs: [NodeID: Int] = [:]
 
     /// - Parameter voters: The voters at the time of the election, if known.
     package init(own: NodeID, sinceMs: Int, voters: [NodeID]? = nil) {
@@ -21,12 +23,24 @@ package struct LeaderContact: Equatable, Sendable {
 
     package mutating func recordHeartbeatAck(by node: NodeID, sentMs: Int) {
         ackedHeartbeatSentMs[node] = max(ackedHeartbeatSentMs[node] ?? .min, sentMs)
+        linkedHeartbeatSentMs[node] = max(linkedHeartbeatSentMs[node] ?? .min, sentMs)
     }
+
+    package mutating func linkEnded(to node: NodeID) { linkedHeartbeatSentMs[node] = nil }
 
     /// Returns the latest time at which a majority, including the leader, is known to have followed it, or nil if there
     /// is none yet.
     package func lastMajorityContactMs(_ memberSet: MemberSet) -> Int? {
-        let times = memberSet.voters.compactMap { $0 == ownID ? Int.max : ackedHeartbeatSentMs[$0] }.sorted(by: >)
+        majorityTime(ackedHeartbeatSentMs, memberSet)
+    }
+
+    /// Like `lastMajorityContactMs`, but counts only the followers that are still linked.
+    package func lastLinkedMajorityContactMs(_ memberSet: MemberSet) -> Int? {
+        majorityTime(linkedHeartbeatSentMs, memberSet)
+    }
+
+    private func majorityTime(_ sentMs: [NodeID: Int], _ memberSet: MemberSet) -> Int? {
+        let times = memberSet.voters.compactMap { $0 == ownID ? Int.max : sentMs[$0] }.sorted(by: >)
         return memberSet.majoritySize <= times.count && memberSet.majoritySize > 0
             ? times[memberSet.majoritySize - 1] : nil
     }

@@ -22,7 +22,8 @@ import Telemetry
 /// Carries out every `AdminCommand`.
 @LoopActor final class ClusterAdmin: AdminHandler {
     private lazy var inspector = SingleFlight<Inspection>(context.loop, restMs: 100) { [unowned self] in
-        nodeInspector.run($0)
+        let done: @LoopActor @Sendable (Inspection) -> Void = $0
+        node.clients.findSessionsAtRisk { [self] in nodeInspector.run(sessionsAtRisk: $0, done) }
     }
     private unowned let node: any NodeServices
     private let database: DatabaseSupervisor
@@ -141,7 +142,7 @@ import Telemetry
             case .rebuild: done(.success(try rebuild()))
             case .promote(let force): try changes.promote(force: force, done: done)
             case .promoteAfterSiteLoss: try changes.promote(force: true, isFinal: true, done: done)
-            case .switchover(let id): changes.switchOver(to: id, done: done)
+            case .switchover(let id, let patience): changes.switchOver(to: id, patience, done: done)
             case .pause: changes.failoverPause.setOnAllNodes(true, done: done)
             case .resume: changes.failoverPause.setOnAllNodes(false, done: done)
             case .acknowledge:

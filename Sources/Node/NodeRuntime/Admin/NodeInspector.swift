@@ -12,6 +12,7 @@ import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
+import SessionRuntime
 import SystemIO
 
 /// Implements `.inspect` and `.reach`.
@@ -52,9 +53,13 @@ import SystemIO
         }
     }
 
-    func run(_ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
+    func run(sessionsAtRisk: [SessionReport.Risk], _ done: @escaping @LoopActor @Sendable (Inspection) -> Void) {
         let others: [Member] = context.membership.memberSet.members.filter { $0.id != context.id }
         var facts: Inspection = nodeFacts
+        let counts: [String: Int] = Dictionary(sessionsAtRisk.map { ($0.description, 1) }, uniquingKeysWith: +)
+        for (name, count) in counts.sorted(by: <).prefix(Inspection.tablesListedMax) {
+            facts[.sessionsAtRisk, name] = "\(count)"
+        }
         var pendingCount: Int = others.count
         guard pendingCount > 0 else { return addMachineFacts(to: facts, done) }
         for member in others {

@@ -18,9 +18,10 @@ import SessionRuntime
 ///         └────────────────────────── timeout ───────────────────────────┴──► failed: writes continue here
 @LoopActor final class Switchover {
     private static let tickMs = 5
+    private static let eventPollMs: Int = 20
     /// The offer is repeated, because it may get lost, or find the target unable to campaign for a moment.
     private static let offerRetryMs = 250
-    private static let connectionsListedMax = 5
+    private static let sessionsListedMax: Int = 5
     /// Open transactions get this time to end. Then those that can be replayed move to the new master, and idle readers
     /// are ended.
     private static let graceMs = 1000
@@ -32,13 +33,26 @@ import SessionRuntime
     private let timeoutMs: Int
     private var done: AdminHandler.Done?
     private var lastOfferMs: Int?
-    /// The database connections with an open transaction or a running write, as of the last check.
-    private var activeConnectionIDs: [UInt] = []
+    /// The open transactions and running writes, as of the last check.
+    private var activeWork: [ActiveWork] = []
+    /// The work that ends with this master, and whether more may be added to it.
+    private var cutWork: [LastingWork]
+    private let mayCut: Bool
+    /// The events that have begun since the wait for lasting work. It is nil until the scheduler has stopped.
+    private var lateEvents: [LastingWork]?
     /// Transactions are stopped only if all can be replayed, because any other might wait for their locks.
     private var holdsReplayable = false
 
-    init(_ node: any NodeServices, _ database: DatabaseSupervisor, to target: Member, done: @escaping AdminHandler.Done)
-    {
+    init(
+        _ node: any NodeServices,
+        _ database: DatabaseSupervisor,
+        to target: Member,
+        cutting work: [LastingWork],
+        mayCut: Bool,
+        done: @escaping AdminHandler.Done
+    ) {
+        cutWork = work
+        self.mayCut = mayCut
         self.node = node
         self.database = database
         self.target = target
@@ -49,6 +63,7 @@ import SessionRuntime
     }
 
     private var elapsedMs: Int { EventLoop.nowMs() - startedAtMs }
+    private var graceMs: Int { min(Self.graceMs, timeoutMs / 2) }
     private var hasHandedOver: Bool { lastOfferMs != nil }
     private var isOfferDue: Bool {
         elapsedMs < timeoutMs && lastOfferMs.map { elapsedMs - $0 >= Self.offerRetryMs } ?? true
@@ -56,7 +71,22 @@ import SessionRuntime
 
     func begin() {
         node.context.log.logAndAudit("changing the master", ["to": "\(target.id)@\(target.address)"])
+        if node.context.probe.healthProblem == nil {
+            database.globals.settle { [self] in watchEvents() }
+        } else {
+            lateEvents = []
+        }
         handOverIfDrained()
+    }
+
+    private func watchEvents() {
+        LastingWorkWait(node: node).findEvents { [self] events in
+            let late: [LastingWork] = events.filter { !cutWork.contains($0) }
+            if mayCut, elapsedMs >= graceMs { cutWork += late }
+            lateEvents = late.filter { !cutWork.contains($0) }
+            guard done != nil, lateEvents != [] else { return }
+            node.context.loop.after(milliseconds: Self.eventPollMs) { [self] in watchEvents() }
+        }
     }
 
     private func handOverIfDrained() {
@@ -67,15 +97,14 @@ import SessionRuntime
             return finish(.failure(error))
         }
         // Each client event loop has begun to delay new writes before it answers this request, so no write is missed.
-        let graceMs = min(Self.graceMs, timeoutMs / 2)
         node.clients.findActiveWork(endingReadersAfterMs: graceMs, holdsReplayable: holdsReplayable) { [self] found in
             guard done != nil else { return }
-            activeConnectionIDs = found.map(\.connectionID)
+            activeWork = found
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
             if !hasHandedOver { database.memoryTables.beginDueRound() }
             let isNodeWriting =
                 database.memoryTables.isRewriting || database.globals.isBusy || node.definitionMonitor.isWriting
-            if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting,
+            if isOfferDue, activeWork.isEmpty, lateEvents == [], !isNodeWriting,
                 node.roles.current.master?.isFullyCaughtUp(target.id) == true
             {
                 lastOfferMs = elapsedMs
@@ -98,19 +127,23 @@ import SessionRuntime
                 )
             )
         }
-        let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }
-            .joined(separator: ", ")
-        if let trouble = node.context.probe.healthProblem, !activeConnectionIDs.isEmpty {
+        if let lateEvents, !lateEvents.isEmpty { return finish(.failure(.wouldCut(lateEvents, afterMs: elapsedMs))) }
+        let listed: String = activeWork.prefix(Self.sessionsListedMax).map(\.activity.description).joined(
+            separator: "; "
+        )
+        if let trouble = node.context.probe.healthProblem, !activeWork.isEmpty {
             let advice: String = "let failover resume if it is paused, or else stop this node and promote a slave"
             return finish(
                 .failure(ReplyError(.notReady, "the master was not changed, because \(trouble.explanation); \(advice)"))
             )
         }
         let reason =
-            activeConnectionIDs.isEmpty
+            activeWork.isEmpty
             ? "node \(target.id) did not catch up"
-            : "\(activeConnectionIDs.count) transactions or writes stayed open on this master, "
-                + "on database connections \(listed): end them, or KILL their connections, and try again"
+            : """
+            \(activeWork.count) transactions or writes stayed open on this master (\(listed)): end them, or KILL their \
+            sessions, and try again
+            """
         finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))
     }
 
@@ -119,7 +152,14 @@ import SessionRuntime
         guard leader == target.id else {
             return finish(.failure(ReplyError(.notReady, "node \(leader) became master instead of node \(target.id)")))
         }
-        finish(.success(.switchedOver(to: leader, target.address, tookMs: elapsedMs)))
+        if !cutWork.isEmpty {
+            node.context.log.logAndAudit(
+                "a switchover has cut running work",
+                ["work": LastingWork.describe(cutWork)],
+                as: .warning
+            )
+        }
+        finish(.success(.switchedOver(to: leader, target.address, tookMs: elapsedMs, cut: cutWork)))
     }
 
     private func finish(_ result: Result<AdminResult, ReplyError>) {

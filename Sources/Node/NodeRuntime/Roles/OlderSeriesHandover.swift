@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import ConsistencyCheck
@@ -74,7 +75,7 @@ import Replication
                 isUnplannedAbove(master?.slaves.profiles[target]?.series)
             else { return }
             context.log.logAndAudit("handing over to a node with the older series of MariaDB", ["to": "\(target)"])
-            changes.switchOver(to: target) { _ in }
+            changes.switchOver(to: target, .eventually) { _ in }
         }
     }
 }

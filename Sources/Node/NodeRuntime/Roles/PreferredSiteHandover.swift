@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import DataDirectory
@@ -45,6 +46,6 @@ import NodeLogging
             "handing over to the preferred site",
             ["to": "\(target)@\(member.address)", "site": context.sites.site(of: target)]
         )
-        changes.switchOver(to: target) { _ in }
+        changes.switchOver(to: target, .eventually) { _ in }
     }
 }

@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Consensus
 import EventLoop
@@ -57,7 +58,9 @@ import PeerTransport
         lastAttemptMs = EventLoop.nowMs()
         if state == .diskFull, !hasTriedSwitchover, node.roles.isMaster {
             hasTriedSwitchover = true
-            return changes.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
+            return changes.switchOver(to: bestCandidate.id, .force) { [self] in
+                if case .failure = $0 { lastAttemptMs = nil }
+            }
         }
         context.log.logAndAudit(
             "handing over to a node whose database works",

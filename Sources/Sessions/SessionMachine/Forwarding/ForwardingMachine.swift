@@ -489,9 +489,10 @@ package struct ForwardingMachine {
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         let wasAutocommitOff = session.isAutocommitOff
-        let lostOtherState = !session.masterOnlyPins.subtracting(
-            wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction
-        ).isEmpty
+        // The characteristics of SET TRANSACTION end with the transaction.
+        let unaffected: PinReasons =
+            wasAutocommitOff ? [.transaction, .nextTransaction, .autocommitOff] : [.transaction, .nextTransaction]
+        let lostOtherState: Bool = !session.masterOnlyPins.isSubset(of: unaffected)
         // With autocommit off, the statement may have begun a transaction.
         session.isAutocommitOff = false
         unrecordedLostPins = abandonState()
@@ -619,12 +620,16 @@ package struct ForwardingMachine {
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
 
     /// Records settings that a local statement made. The master receives them before the next forwarded statement.
-    mutating func record(_ settings: [SessionSetting]) { for setting in settings { session.settings.add(setting) } }
+    ///
+    /// - Parameter database: the one in which they were made.
+    mutating func record(_ settings: [SessionSetting], in database: [UInt8]?) {
+        for setting in settings { session.settings.add(setting, in: database) }
+    }
 
     /// Records settings that the master's side of the session has already.
     private mutating func recordMastersSettings(_ settings: [SessionSetting]) {
         let hadAllSettings = replayProgress.settingsVersion == session.settings.version
-        record(settings)
+        record(settings, in: replayProgress.database)
         if hadAllSettings { replayProgress.settingsVersion = session.settings.version }
     }
 

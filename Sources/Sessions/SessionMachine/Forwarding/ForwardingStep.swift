@@ -74,7 +74,7 @@ package enum ForwardingStep {
 /// The part of a session's state that its connection to the master has received.
 struct ReplayProgress {
     private var isGreeted = false
-    private var database: [UInt8]?
+    private(set) var database: [UInt8]?
     var settingsVersion = 0
     private var options = LoginOptions()
     private var isDriver = false
@@ -95,13 +95,24 @@ struct ReplayProgress {
         if client.options != options || client.isDriver != isDriver {
             steps.append(.options(client.options, isDriver: client.isDriver))
         }
-        if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
-        if session.settings.version > settingsVersion {
-            steps += session.settings.statements(after: settingsVersion).map { .setting($0.sql, version: $0.version) }
+        if client.database != database || session.settings.version > settingsVersion {
+            steps += missingState(session.settings, in: client.database)
         }
         if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
         // Only `linearizable` needs to be sent, because a master always satisfies the other consistency levels.
         if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
+    }
+
+    /// A role may grant the database, so the session enters that under the role that it had at the time.
+    private func missingState(_ settings: SessionSettings, in wanted: [UInt8]?) -> [ForwardingStep] {
+        let assignments: [ForwardingStep] = settings.statements(after: settingsVersion).map {
+            .setting($0.sql, version: $0.version)
+        }
+        guard let wanted, wanted != database else { return assignments }
+        guard settings.hasRole(after: settingsVersion) else { return [.database(wanted)] + assignments }
+        guard let entry = settings.entry(into: wanted) else { return assignments + [.database(wanted)] }
+        let formerRole: [ForwardingStep] = entry.role.map { [.setting($0.sql, version: 0)] } ?? []
+        return formerRole + [.database(wanted)] + assignments
     }
 
     /// Called when the master has lost the session's database connection. Only the login and the options remain there.
@@ -119,7 +130,7 @@ struct ReplayProgress {
             self.isDriver = isDriver
         case .autocommitOff: isAutocommitOff = true
         case .database(let name): database = name
-        case .setting(_, let version): settingsVersion = version
+        case .setting(_, let version): settingsVersion = max(settingsVersion, version)
         case .consistency(let level): isLinearizable = level == .linearizable
         case .reset:
             settingsVersion = 0

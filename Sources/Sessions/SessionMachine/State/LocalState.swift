@@ -9,6 +9,7 @@ package struct LocalState {
         package var pins: PinReasons = []
         fileprivate var transactionFeatures: TransactionFeatures = []
         fileprivate var hasWritten = false
+        fileprivate var isSnapshot: Bool = false
         /// With autocommit off, a savepoint exists before the server reports a transaction.
         fileprivate var hasEarlySavepoint: Bool = false
         /// Once the server has rolled an XA transaction back, it reports no transaction, but refuses all work until
@@ -98,6 +99,8 @@ package struct LocalState {
     package var inTransaction: Bool { pins.contains(.transaction) }
     /// Whether the open transaction has changed data.
     package var hasWritten: Bool { connection.hasWritten }
+    /// Whether the open transaction began with a consistent snapshot.
+    package var isInSnapshot: Bool { inTransaction && connection.isSnapshot }
     package var transactionWrites: TransactionWrites { connection.transactionWrites }
     var isInNodeDatabase: Bool { database?.elementsEqual("ddbnode".utf8) == true }
     var hasIntactTransactionID: Bool { if case .intact = transactionIDStatus { true } else { false } }
@@ -126,6 +129,7 @@ package struct LocalState {
         connection.transactionFeatures.recordExecution(kind)
         if kind.endsTransaction { connection.pins.remove(.nextTransaction) }
         if kind.endsTransaction || kind.mayCommitTransaction { connection.hasEarlySavepoint = false }
+        if kind.beginsTransaction { connection.isSnapshot = facts.contains(.beginsSnapshot) }
         if kind.transactionVerb == .savepoint { connection.hasEarlySavepoint = true }
         if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) {
             connection.pins.insert(.variables)
@@ -247,6 +251,7 @@ package struct LocalState {
         if self.inTransaction, !inTransaction { nextTransactionEnded() }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
+        if !inTransaction { connection.isSnapshot = false }
         if !autocommit { connection.pins.insert(.autocommitOff) }
         if hasCursors { connection.pins.insert(.cursors) }
         connection.transactionWrites = writes

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The kinds of state that a session keeps in a database connection. Only settings can be given to another connection
 /// as they are.
 ///
@@ -31,6 +33,15 @@
     /// It stands for lost state of any kind that a client cannot restore by repeating its transaction. All 16 bits are
     /// taken, so it is an alias.
     static let unknownState: PinReasons = .variables
+
+    private static let kinds: [(PinReasons, StateKind)] = [
+        ([.variables, .assignedVariables], .variables), (.temporaryTables, .temporaryTables),
+        (.preparedStatements, .preparedStatements), (.tableLocks, .tableLocks), (.advisoryLocks, .namedLocks),
+        (.openHandlers, .handlers), ([.backupStage, .backupLock], .backupLocks), (.unrepeatableLogin, .login),
+    ]
+
+    /// The state among these that no client restores by repeating its transaction.
+    var irreplaceableKinds: [StateKind] { Self.kinds.filter { !isDisjoint(with: $0.0) }.map(\.1) }
 
     /// With autocommit off, any statement begins a transaction.
     var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }

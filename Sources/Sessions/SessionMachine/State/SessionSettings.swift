@@ -1,3 +1,4 @@
+import MySQLProtocol
 import StatementGate
 
 /// A constant SET statement that gives some session variables their values on any connection.
@@ -28,6 +29,14 @@ package struct SessionSetting: Equatable, Sendable {
 struct SessionSettings: Equatable {
     static func == (one: SessionSettings, other: SessionSettings) -> Bool { one.statements == other.statements }
     private static let countMax = 256
+    private static let roleVariables: Set<String> = ["role"]
+
+    /// A database that the session had entered before it took its present role, which may not grant it.
+    struct DatabaseEntry {
+        let database: [UInt8]
+        /// It is nil for the account's default role.
+        let role: SessionSetting?
+    }
 
     /// The entries are in order. Each has the `version` that adding it produced.
     private var entries: [(version: Int, setting: SessionSetting)] = [] {
@@ -35,6 +44,7 @@ struct SessionSettings: Equatable {
     }
     private(set) var hasUserVariables: Bool = false
     private(set) var version = 0
+    private var databaseEntry: DatabaseEntry?
     /// The `wait_timeout` that the client chose, in seconds.
     private(set) var waitTimeoutSeconds: Int?
 
@@ -43,7 +53,7 @@ struct SessionSettings: Equatable {
     var setsTimestamp: Bool {
         entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty }
     }
-    var role: SessionSetting? { entries.last { $0.setting.variables == ["role"] }?.setting }
+    var role: SessionSetting? { entries.last { $0.setting.variables == Self.roleVariables }?.setting }
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.
@@ -57,8 +67,25 @@ struct SessionSettings: Equatable {
         entries.filter { $0.version > version }.map { ($0.version, $0.setting.sql) }
     }
 
-    /// Adds a setting, and drops the earlier ones that it overrides.
-    mutating func add(_ setting: SessionSetting) {
+    func hasRole(after version: Int) -> Bool {
+        entries.contains { $0.version > version && $0.setting.variables == Self.roleVariables }
+    }
+
+    /// Returns nil if the session has entered the database under its present role.
+    func entry(into database: [UInt8]?) -> DatabaseEntry? { databaseEntry?.database == database ? databaseEntry : nil }
+
+    /// Returns the statements for a new local connection, which enters the database after them unless one does.
+    func statements(in database: [UInt8]?) -> [[UInt8]] {
+        // The connection would read any other name in the character set of its login.
+        guard let entry = entry(into: database), entry.database.allSatisfy({ $0 < 0x80 }) else { return statements }
+        return (entry.role.map { [$0.sql] } ?? []) + [SQLText.useStatement(entry.database)] + statements
+    }
+
+    /// Adds a setting that was made in this database, and drops the earlier ones that it overrides.
+    mutating func add(_ setting: SessionSetting, in database: [UInt8]?) {
+        if setting.variables == Self.roleVariables, entry(into: database) == nil {
+            databaseEntry = database.map { DatabaseEntry(database: $0, role: role) }
+        }
         entries.removeAll { !$0.setting.variables.isEmpty && $0.setting.variables.isSubset(of: setting.variables) }
         version += 1
         if setting.variables.contains("wait_timeout") { waitTimeoutSeconds = Self.waitTimeoutSeconds(in: setting.sql) }
@@ -78,6 +105,7 @@ struct SessionSettings: Equatable {
     mutating func remove(version: Int) { entries.removeAll { $0.version == version } }
     mutating func removeAll() {
         entries = []
+        databaseEntry = nil
         waitTimeoutSeconds = nil
     }
 }

@@ -136,7 +136,7 @@ package struct SessionState {
 
     /// Call this after a reset. Without a connection, the caller applies `ConnectionAdjustment.suspendLocalConnection`.
     package mutating func restore(role: SessionSetting, hasConnection: Bool) {
-        forwarding.record([role])
+        forwarding.record([role], in: nil)
         if hasConnection {
             local.routineSetVariables()
         } else {
@@ -267,7 +267,7 @@ package struct SessionState {
             return []
         case (.master, .unpinned) where !context.connection.exists:
             local.recordSuspension(
-                replaying: forwarding.session.settings.statements + [Statement.autocommitOffSQL],
+                replaying: forwarding.session.settings.statements(in: local.database) + [Statement.autocommitOffSQL],
                 hadConnection: false
             )
             return [.suspendLocalConnection]
@@ -378,7 +378,8 @@ package struct SessionState {
 
     private mutating func suspendConnection(autocommitOff: Bool, hadConnection: Bool) {
         local.recordSuspension(
-            replaying: forwarding.session.settings.statements + (autocommitOff ? [Statement.autocommitOffSQL] : []),
+            replaying: forwarding.session.settings.statements(in: local.database)
+                + (autocommitOff ? [Statement.autocommitOffSQL] : []),
             hadConnection: hadConnection
         )
     }
@@ -538,7 +539,7 @@ package struct SessionState {
     }
 
     package mutating func rewind(to checkpoint: SessionCheckpoint, _ node: NodeConditions) -> [ConnectionAdjustment] {
-        local.recordSuspension(replaying: checkpoint.settings.statements, hadConnection: true)
+        local.recordSuspension(replaying: checkpoint.settings.statements(in: checkpoint.database), hadConnection: true)
         local.masterChanged()
         local.clearTransactionIDDoubt()
         brokenTransactionEnded()
@@ -644,7 +645,7 @@ package struct SessionState {
     /// node.
     package mutating func record(_ settings: [SessionSetting]) {
         guard forwarding.session.settings.hasRoom else { return local.recordUnreplayableSetting() }
-        forwarding.record(settings)
+        forwarding.record(settings, in: local.database)
         if isForwarded { unreportedSettings += settings }
     }
 
@@ -831,6 +832,14 @@ package struct SessionState {
     package var isStuck: Bool { stateLoss.map { $0.isIgnoredByClient && !$0.isCleanRollback } ?? false }
 
     // MARK: Loss
+
+    /// The kinds of state that the session has lost, and cannot go on without.
+    package var lostKinds: [StateKind] { stateLoss?.lostPins.irreplaceableKinds ?? [] }
+
+    /// On the master: the kinds of state for which a failover would end the session.
+    package var kindsAtRisk: [StateKind] {
+        local.pins.subtracting(local.hasUnreplayableSettings ? [] : .variables).irreplaceableKinds
+    }
 
     private mutating func recordLoss(
         _ lost: PinReasons,

@@ -32,6 +32,7 @@ struct StateLoss {
     /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may
     /// simply retry it.
     let isCleanRollback: Bool
+    private(set) var lostPins: PinReasons = []
     /// Whether the statement that met the loss may have reached the database.
     let mayHaveRun: Bool
     /// Whether the session can go on once its transaction has ended.
@@ -64,6 +65,7 @@ struct StateLoss {
             lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins)
             && !(mayHaveRun && kind.mayCommitTransaction)
         self.mayHaveRun = mayHaveRun
+        lostPins = lost
         isReplaceable = lost.isSubset(of: Self.replaceablePins)
         isIgnoredByClient = neverBegan
         self.reportedInTurn = turn

@@ -126,7 +126,7 @@ final class DirectExecution: ResultSink {
         if case .localRead(let lastWrite) = route {
             return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value
         }
-        guard options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
+        guard !environment.lacksLease, options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
         guard statement.classification.isWrite else { return true }

@@ -41,6 +41,7 @@ package import NodeCore
             outputBytes: context.settings.limits.totalOutputBytesMax,
             loops: threads.clientThreads.count,
             writeGate: context.writeGate,
+            leaderLease: context.leaderLease,
             mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex,
             hasRecentReaders: context.database.hasRecentReaders,
             pendingDDL: context.database.pendingDDL,

@@ -1,3 +1,4 @@
+package import AdminAPI
 package import AdminService
 package import Authentication
 import ClusterModel
@@ -160,6 +161,15 @@ import Telemetry
         collectFromAllLoops({ $0.activeWork(endingReadersAfterMs: milliseconds, holdsReplayable: holdsReplayable) }) {
             done($0.flatMap { $0 })
         }
+    }
+
+    package func findLastingWork(_ done: @escaping @LoopActor ([LastingWork]) -> Void) {
+        collectFromAllLoops({ $0.sessions.values.compactMap(\.report.lastingWork) }) { done($0.flatMap(\.self)) }
+    }
+
+    /// Finds the sessions of gateways and slaves that a failover would end.
+    package func findSessionsAtRisk(_ done: @escaping @LoopActor ([SessionReport.Risk]) -> Void) {
+        collectFromAllLoops({ $0.sessions.values.compactMap(\.report.risk) }) { done($0.flatMap(\.self)) }
     }
 
     package func perform(_ kill: SessionKill, done: @escaping @LoopActor (SessionKill.Outcome) -> Void) {

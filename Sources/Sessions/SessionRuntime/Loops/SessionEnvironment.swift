@@ -173,6 +173,8 @@ package final class SessionEnvironment {
     var outcomes: OutcomeRegistry { sharedState.outcomes }
     /// Whether the database is down, or may stop at any moment because this master is handing over.
     var isLosingDatabase: Bool { conditions.delaysNewWrites || conditions.notReadyError != nil || !node.isDatabaseUp }
+    /// Whether this node is a master that may have a successor.
+    var lacksLease: Bool { role == .master && !sharedState.leaderLease.isValid(nowMs: EventLoop.nowMs()) }
     /// A commit that waits for a quorum must not be killed, because the database would then complete it without the
     /// quorum.
     var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }

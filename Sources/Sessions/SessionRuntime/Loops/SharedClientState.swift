@@ -22,6 +22,7 @@ package final class SharedClientState: Sendable {
     let insertDelay = InsertDelay()
     let sequences: SequenceWatch
     let writeGate: WriteGate
+    let leaderLease: LeaderLease
     let pendingDDL: PendingDDL?
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
     package let watchdog: LoopWatchdog = LoopWatchdog()
@@ -45,6 +46,7 @@ package final class SharedClientState: Sendable {
         outputBytes: Int,
         loops: Int = 1,
         writeGate: WriteGate = WriteGate(),
+        leaderLease: LeaderLease = LeaderLease(),
         mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
         hasRecentReaders: SharedFlag = SharedFlag(),
         pendingDDL: PendingDDL? = nil,
@@ -54,6 +56,7 @@ package final class SharedClientState: Sendable {
         sequences = SequenceWatch(schema)
         self.pendingDDL = pendingDDL
         self.writeGate = writeGate
+        self.leaderLease = leaderLease
         self.mayHaveTemporaryIndex = mayHaveTemporaryIndex
         self.hasRecentReaders = hasRecentReaders
         self.encryption = encryption

@@ -58,6 +58,10 @@ package final class LoopMeter: Sendable {
 
     func addParkedSession() { lockedCounters.withLock { $0.parkedSessionCount += 1 } }
 
+    func addEndedSession(lost kind: StateKind) {
+        lockedCounters.withLock { $0.endedSessionCounts[kind, default: 0] += 1 }
+    }
+
     func addReplay(isCompleted: Bool) {
         lockedCounters.withLock { if isCompleted { $0.completedReplayCount += 1 } else { $0.failedReplayCount += 1 } }
     }

@@ -1,9 +1,14 @@
 /// A running write or an open transaction, which a switchover waits for.
 package struct ActiveWork: Sendable {
-    /// The database's ID of the connection, or 0 if there is none yet.
-    package let connectionID: UInt
+    package let activity: SessionReport.Activity
     package let isReplayable: Bool
     /// Whether it is only an idle client's named lock, which a change of master takes away together with that client's
     /// connection.
-    package var isOnlyLock: Bool = false
+    package let isOnlyLock: Bool
+
+    init(_ activity: SessionReport.Activity, isReplayable: Bool, isOnlyLock: Bool = false) {
+        self.activity = activity
+        self.isReplayable = isReplayable
+        self.isOnlyLock = isOnlyLock
+    }
 }

@@ -78,6 +78,22 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 }
 
 @Suite struct VoteTests {
+    @Test func `a leader has a lease only while a linked majority has lately answered, and it has offered nothing`() {
+        var leader = Voter()
+        func leaseEnd(othersMayElect: Bool = true) -> Int {
+            leader.election.leaseEndMs(leader.standing.memberSet, othersMayElect: othersMayElect, nowMs: 2100)
+        }
+        _ = leader.win()
+        #expect(leaseEnd() == .min && leaseEnd(othersMayElect: false) == .max)
+        leader.election.recordHeartbeatAck(from: node(2), sentMs: 2000)
+        leader.election.recordHeartbeatAck(from: node(3), sentMs: 2050)
+        #expect(leaseEnd() == 2716)
+        leader.election.followerDisconnected(node(3))
+        #expect(leaseEnd() == 2666)
+        _ = leader.election.transferLeadership(to: node(2), nowMs: 2100)
+        #expect(leaseEnd() == .min && leaseEnd(othersMayElect: false) == .min)
+    }
+
     @Test func `a vote is on disk before it is given, and given once an epoch`() {
         var voter = Voter()
         let voted = HardState(epoch: epoch(2), votedFor: node(2))

@@ -56,25 +56,9 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
         #expect(sum.stallsAtGap < 5, "the exception stays rare")
     }
 
-    private func readThroughGateway(suspendsMachines: Bool) -> [SimulationOutcome] {
-        (1...50 as ClosedRange<UInt64>).map { seed in
-            var options = SimulationOptions(seed: seed, steps: 4000, scenario: .gatewayReads)
-            options.suspendsMachines = suspendsMachines
-            return SimulatedCluster(options).run()
-        }
-    }
-
-    @Test func `a read through a gateway sees every acknowledged write`() {
-        let outcomes = readThroughGateway(suspendsMachines: false)
-        #expect(outcomes.allSatisfy { $0.violation == nil && $0.reads > 0 })
-    }
-
-    @Test func `a read through a gateway sees every acknowledged write after a suspension`() {
-        let violations = readThroughGateway(suspendsMachines: true).compactMap(\.violation)
-        #expect(violations.allSatisfy { $0.hasPrefix("a read on the gateway") }, "only reads may fail")
-        withKnownIssue("a master that was suspended together with the gateway answers before it learns its fate") {
-            #expect(violations == [])
-        }
+    @Test func `a read through a gateway sees every acknowledged write, also after a suspension`() {
+        let sum = runSeeds(.gatewayReads, count: 100, steps: 4000)
+        #expect(sum.reads > 1000 && sum.suspensions > 100 && sum.gatewayMasters > 200)
     }
 
     @Test func `a learner that is always one round trip behind gets its vote`() {
