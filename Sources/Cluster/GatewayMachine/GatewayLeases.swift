@@ -13,6 +13,10 @@ package struct GatewayLeases {
 
     package init() {}
 
+    /// Returns the silence after which a master ends a gateway's sessions. A failover takes less, so that the gateway
+    /// can tell the two apart.
+    package static func silenceMsMax(electionTimeoutMs: Int) -> Int { max(5000, 2 * electionTimeoutMs + 3000) }
+
     /// Returns the gateway's slot. Returns nil if all are taken, or if the instance belongs to another key.
     ///
     /// - Parameters:

@@ -37,6 +37,8 @@ import SystemIO
     package private(set) var takeover: TakeoverDriver?
     /// The end of the log when this node began to lead, or nil until that is known.
     package private(set) var inheritedLogEnd: Position?
+    /// The server ID of the last entry that this master has inherited, if it was elected.
+    package private(set) var formerWriter: UInt32?
     package var term: MasterTerm { MasterTerm(serverID: delegate.serverID, run: databaseRun) }
     /// Nil unless the term has begun with a takeover.
     package internal(set) var termStart: TermStart?
@@ -81,6 +83,7 @@ import SystemIO
         if let replica, let (machine, actions) = begun {
             takeover = TakeoverDriver(self, machine, actions, replica)
             inheritedLogEnd = Position(machine.epochMarker)
+            formerWriter = replica.logEnd.gtid?.serverID
             logHistory = replica.journal.history.ledByWriter(by: machine.epochMarker.serverID)
         }
         commitGate.onCommitPositionMoved = { [weak self] in self?.commitLimitMoved() }

@@ -25,6 +25,8 @@ package import Telemetry
     func follow(_ leader: NodeID?, _ epoch: Epoch)
     /// Called when this node steps down.
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason)
+    /// Called when the master may have ended this node's sessions for its silence.
+    func claimsExpired()
     /// Receives another node's member list.
     func install(members text: String)
     /// Stores the in-sync set on a witness. Returns the record that is then on disk, or nil if storing failed.
@@ -48,6 +50,8 @@ package import Telemetry
     private var lastHadLeaderMs: Int?
     package private(set) var failoverTimer: FailoverTimer
     private let startedAtMs: Int = EventLoop.nowMs()
+    package private(set) var claimNotices: ClaimNotices = ClaimNotices()
+    private var claimExpiry: ClaimExpiry = ClaimExpiry()
     private var isStopped = false
     /// The epoch of the last leader that has asked this node to succeed it.
     private var offeredInEpoch: Epoch?
@@ -123,6 +127,8 @@ package import Telemetry
         let now = EventLoop.nowMs()
         // This runs for every received chunk of the log, so skip repeated calls within one millisecond.
         guard now != leaderLastHeardMs || election.leader != id || epoch != election.epoch else { return }
+        checkClaimExpiry(nowMs: now)
+        claimExpiry.masterHeard(nowMs: now)
         if id != lastHeardLeader {
             earlierLeaderHeardMs = leaderLastHeardMs
             lastHeardLeader = id
@@ -136,7 +142,22 @@ package import Telemetry
         if !actions.isEmpty { perform(actions) }
     }
 
+    private func checkClaimExpiry(nowMs: Int) {
+        let replication: ReplicationSettings = context.settings.replication
+        let limitMs: Int = replication.peerTimeoutMs - replication.heartbeatMs
+        if claimExpiry.takeExpiry(afterMs: limitMs, nowMs: nowMs) { delegate.claimsExpired() }
+    }
+
+    /// Lets whichever node leads next wait for this node's sessions.
+    package func announceLockClaims() {
+        for id in context.membership.memberSet.dataVoters where id != context.id {
+            sendRequest(id, .announceLockClaims) { _ in }
+        }
+    }
+
     package func leaderLinkLost(_ id: NodeID) {
+        checkClaimExpiry(nowMs: EventLoop.nowMs())
+        claimExpiry.masterEnded()
         failoverTimer.recordDisconnect(id, nowMs: EventLoop.nowMs())
         perform(election.leaderDisconnected(id, nowMs: EventLoop.nowMs()))
     }
@@ -168,6 +189,7 @@ package import Telemetry
     /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see
     /// `ElectionRequest.announceHandover`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
+        announceLockClaims()
         sendRequest(id, .announceHandover(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
         perform(election.transferLeadership(to: id, nowMs: EventLoop.nowMs()))
     }
@@ -242,8 +264,13 @@ package import Telemetry
                 case .memberSet where to == asker: answer.append(.memberList(context.membership.text))
                 case .memberSet: send(.memberList(context.membership.text), to: to)
                 }
-            case .lead(let epoch): if isOnDisk { delegate.startLeading(epoch) } else { resign(.stopping) }
-            case .follow(let leader, let epoch): delegate.follow(leader, epoch)
+            case .lead(let epoch):
+                checkClaimExpiry(nowMs: EventLoop.nowMs())
+                claimExpiry.masterEnded()
+                if isOnDisk { delegate.startLeading(epoch) } else { resign(.stopping) }
+            case .follow(let leader, let epoch):
+                if leader != nil { claimNotices.otherLeaderFollowed() }
+                delegate.follow(leader, epoch)
             case .stopLeading(let epoch, let why):
                 lastHadLeaderMs = EventLoop.nowMs()
                 failoverTimer.recordStepDown(context.id, nowMs: EventLoop.nowMs())
@@ -417,6 +444,12 @@ package import Telemetry
             if epoch >= election.epoch { perform(election.recordLeaderContact(id, epoch: epoch, nowMs: now)) }
             return [.epoch(election.epoch)] + (context.directory.state.yieldedToRival ? [side] : [])
         case .memberList, .claim: return []
+        case .announceLockClaims:
+            claimNotices.announced(by: id, nowMs: now)
+            return []
+        case .lockClaimsSettled(let epoch):
+            claimNotices.settled(by: id, in: epoch)
+            return []
         case .storeInSyncRecord(let record):
             // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.
             perform(election.recordLeaderContact(id, epoch: record.epoch, nowMs: now))

@@ -68,6 +68,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var configurationFingerprint: String?
     /// Whether a slave has received its last transaction over a link. After a snapshot, this is false.
     package var hasJournalFiles: Bool = false
+    /// Whether a slave tells a new master when its sessions have claimed their locks. Release 0.4.0 does not.
+    package var announcesClaims: Bool = false
     /// Whether a slave asks to be a voter.
     package var wantsVote: Bool = true
     /// Whether a slave's own settings say that the master should be in its site.
@@ -102,6 +104,7 @@ package struct NodeProfile: Equatable, Sendable {
             case "snapshots": snapshotCount = Int(value)
             case "configuration": configurationFingerprint = value
             case "journal": hasJournalFiles = value == "yes"
+            case "claims": announcesClaims = value == "yes"
             case "votes": wantsVote = value != "no"
             case "site": isInPreferredSite = value == "preferred"
             case "series": series = ServerSeries(version: value)
@@ -127,6 +130,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"],
             ["site", isInPreferredSite ? "preferred" : nil], ["journal", hasJournalFiles ? "yes" : nil],
             ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
+            ["claims", announcesClaims ? "yes" : nil],
         ]
         return fixed.filter { !$0.contains(nil) }
             + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }

@@ -55,6 +55,7 @@ extension ReplyError {
 extension SlaveDelegate {
     var nodeProfile: NodeProfile {
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem)
+        profile.announcesClaims = true
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
         profile.rebuildRequest = rebuildRequest
         profile.verification = differencesText

@@ -8,8 +8,10 @@ package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     package static let orderedConfiguration: Feature = Feature(rawValue: "ordered-configuration")
     /// The node understands the words `force` and `eventually` of `.switchover`.
     package static let switchoverPatience: Feature = Feature(rawValue: "switchover-patience")
+    /// A gateway tells a new master when its sessions have claimed their locks.
+    package static let lockClaims: Feature = Feature(rawValue: "lock-claims")
     /// The features of this release.
-    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience]
+    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience, lockClaims]
 
     package let rawValue: String
 

@@ -31,6 +31,7 @@ package import Telemetry
     package let replicationLog: ReplicationLog
     package let writeGate = WriteGate()
     package let leaderLease: LeaderLease = LeaderLease()
+    package let gracePeriod: SharedGracePeriod = SharedGracePeriod()
     package var isStopping = false
     /// Whether this node leads only to hand its log over. It then follows the rules of automatic failover, whatever
     /// `failover.mode` says.

@@ -346,6 +346,7 @@ extension Node: MasterDelegate {
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }
     func becameMaster() {
         roleController.becameMaster()
+        if let master = roles.current.master { GraceDriver(self, master, gateways).begin() }
         configurationLeader.tick()
     }
     func storeMemberList(_ list: MemberList) throws(SystemError) { try members.store(list) }

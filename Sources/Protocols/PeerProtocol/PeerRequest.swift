@@ -85,13 +85,17 @@ package enum ElectionRequest: Equatable, Codable, Sendable {
     case storeInSyncRecord(InSyncRecord)
     /// The master of a forced side asks an excluded node to join it.
     case claim(SplitClaim, memberList: String)
+    /// The sender gives up the leadership, and its sessions will claim their locks on the next master.
+    case announceLockClaims
+    /// The sender's sessions have claimed their locks on the master of this epoch, or have given up.
+    case lockClaimsSettled(Epoch)
 
     fileprivate var epoch: Epoch? {
         switch self {
         case .vote(let request): request.epoch
-        case .timeoutNow(let epoch), .announceLeader(let epoch): epoch
+        case .timeoutNow(let epoch), .announceLeader(let epoch), .lockClaimsSettled(let epoch): epoch
         case .claim(let claim, _): claim.epoch
-        case .announceHandover, .memberList, .peerStatus, .storeInSyncRecord: nil
+        case .announceHandover, .memberList, .peerStatus, .storeInSyncRecord, .announceLockClaims: nil
         }
     }
 }

@@ -17,8 +17,8 @@ package struct SessionContext {
     package var releasedPosition = Position.start
 
     package var unixTimeMs: UInt64 = 0
-    /// Whether a new master still reserves AUTO_INCREMENT values for the transactions that are being replayed.
-    package var delaysInserts = false
+    /// Whether a new master still runs only replays.
+    package var isInGracePeriod: Bool = false
     /// Whether this master may have a successor, so that it must confirm its leadership before a read.
     package var lacksLease: Bool = false
     /// Whether flow control limits the rate of write transactions.
@@ -67,6 +67,7 @@ package struct NodeConditions {
     /// The reason why a write could not reach a quorum now.
     package var writeRefusal: ReplyError?
     package var defaultAutocommit = true
+    package var isSerializableByDefault: Bool = false
     /// This follows `session.directPath`.
     package var allowsStandingDecisions: Bool = false
     /// How long a statement waits for a master (`failover.clientWaitMs`).

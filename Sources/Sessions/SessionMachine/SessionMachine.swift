@@ -18,6 +18,8 @@ package struct SessionMachine {
         indirect case split([UInt8], number: UInt64, RunOptions)
         /// Call `backoffEnded` after this time.
         case backOff(milliseconds: Int)
+        /// Call `backoffEnded` when the master's grace period has ended.
+        case awaitGracePeriod
         /// Ask flow control how long the write must wait, then call `admissionScheduled`.
         case awaitAdmission
         /// Ask the master for its commit position, then call `positionConfirmed`.
@@ -96,7 +98,7 @@ package struct SessionMachine {
     /// The fallback for a read whose position the local database does not reach in time.
     private enum ReadFallback { case master, localData, error }
 
-    private static let backoffMs = 20, insertBackoffMs = 5, admissionPollMs = 50
+    private static let backoffMs = 20, admissionPollMs = 50
     /// The longest time that a read waits for the local database if it has an alternative.
     private static let shortReadWaitMs = 50
     private static let releasedCommitWaitMs = 1000
@@ -554,13 +556,12 @@ package struct SessionMachine {
             let sql = Array("KILL SOFT ".utf8) + statement.sql[target.lowerBound...]
             return runLocally(Statement(sql, statement.classification, form: statement.form), context)
         }
+        let waitsForGrace: Bool = context.isInGracePeriod && request.options.pinnedValues == nil
         switch StatementRouter(session: state, consistency: readPolicy.consistency, context: context).route(statement) {
-        case .local
-        where context.delaysInserts && statement.classification.rowChange == .insert
-            && request.options.pinnedValues == nil:
+        case .local where waitsForGrace, .consistentRead where waitsForGrace:
             phase = .backingOff
             request.isFirstAttempt = false
-            return [.backOff(milliseconds: Self.insertBackoffMs)]
+            return [.awaitGracePeriod]
         case .local where context.isThrottling && needsAdmission(statement),
             .consistentRead where context.isThrottling && needsAdmission(statement):
             phase = .backingOff

@@ -10,6 +10,7 @@ import TLS
 /// Manages the sessions of one event loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
 package final class ClientService {
     private static let sweepIntervalMs = 1000
+    private static let claimPollMs: Int = 3
     /// Clients of one address that have not logged in may hold at most `limits.connectionsMax` divided by this many
     /// slots.
     private static let anonymousPerHostDivisor = 4
@@ -177,6 +178,21 @@ package final class ClientService {
         for session in Array(sessions.values) where !session.isIdle || session.identity.isLoggingIn {
             session.masterChanged()
         }
+    }
+
+    /// The master may have ended this process's sessions for its silence.
+    package func forfeitLocks() { for session in sessions.values { session.forfeitLocks() } }
+
+    /// Calls `done` once no session is still claiming locks on the new master, or after a time in which that master has
+    /// certainly stopped waiting.
+    func whenClaimsSettled(_ done: @escaping () -> Void) {
+        let untilMs: Int = EventLoop.nowMs() + environment.masterWaitMs
+        func poll(_ claimants: [ClientSession]) {
+            let left: [ClientSession] = claimants.filter { $0.continueClaim() }
+            guard !left.isEmpty, EventLoop.nowMs() < untilMs else { return done() }
+            environment.loop.after(milliseconds: Self.claimPollMs) { poll(left) }
+        }
+        poll(Array(sessions.values))
     }
 
     package func globalsChanged() { for session in Array(sessions.values) { session.upkeep.globalsChanged() } }

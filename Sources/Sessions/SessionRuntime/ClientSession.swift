@@ -408,6 +408,9 @@ package final class ClientSession: IterationEndWork {
                 }
                 answer(mayLast ? [] : ForwardingStep.noLastingWritesReply)
             }
+        case .claim(let term):
+            let isAccepted: Bool = environment.sharedState.gracePeriod.acceptsClaim(from: term)
+            answer(isAccepted ? nil : ReplyError(.notRepeatable, "another session may have had its locks"), or: [])
         case .resetConnection:
             guard identity.maySendRequests else { return answer(.authRequired) }
             statementDriver.resetConnection { [self] in
@@ -501,6 +504,15 @@ package final class ClientSession: IterationEndWork {
         if unansweredRequestCount == 0, statementDriver.replayer.replayIfLost() { unansweredRequestCount = 1 }
         closeIfNamedLocksLost()
     }
+
+    /// Begins the replay of a transaction that has locks on a former master. Returns whether it is still under way.
+    func continueClaim() -> Bool {
+        guard statementDriver.replayer.hasUnsettledClaim else { return false }
+        if unansweredRequestCount == 0 { masterChanged() }
+        return unansweredRequestCount > 0 && client != nil
+    }
+
+    func forfeitLocks() { statementDriver.replayer.forfeitLocks() }
 
     private var holdsNamedLocks: Bool { scope.localPins.contains(.advisoryLocks) }
 
@@ -725,6 +737,8 @@ extension ClientSession: StatementPipeline {
         scope.isReplaying = false
         environment.loop.runAtIterationEnd(self)
     }
+
+    func transactionEndedWhileIdle() { if isIdle { disconnect(with: .localStateLost) } }
 
     func namedLocksLost() {
         guard client != nil else { return }

@@ -38,12 +38,7 @@ final class SessionScope {
     var isReplaying = false {
         didSet {
             guard isReplaying != oldValue else { return }
-            let delay = environment.sharedState.insertDelay
-            if isReplaying {
-                delay.requestBegan(nowMs: EventLoop.nowMs())
-            } else {
-                delay.requestEnded(nowMs: EventLoop.nowMs())
-            }
+            environment.sharedState.gracePeriod.replaysAdvanced(by: isReplaying ? 1 : -1)
         }
     }
 
@@ -90,6 +85,17 @@ final class SessionScope {
 
     /// Whether the session may hold locks in this node's database between statements.
     var mayHoldLocks: Bool { inPlace(&localState) { $0.inTransaction || $0.pins.contains(.tableLocks) } }
+
+    /// The holders of locks leave a master as soon as it may have a successor, and claim them there. A statement that
+    /// ends here may therefore have got such a lock.
+    func mayHaveLockOfFormerHolder(_ connection: MariaDBConnection) -> Bool {
+        guard connection.inTransaction, environment.conditions.replaysTransactions else { return false }
+        return environment.lacksLease || environment.role == .slave && hasRoleChanged
+    }
+
+    var hasRoleChanged: Bool {
+        inPlace(&state) { [environment] in $0.seenRoleChangeCount != environment.conditions.roleChangeCount }
+    }
 
     var localPins: PinReasons { inPlace(&localState) { $0.pins } }
 

@@ -23,6 +23,8 @@ protocol StatementPipeline: AnyObject {
     func requestAnswered()
     /// A replay that no request was waiting for has ended.
     func replayEnded()
+    /// Somebody has ended the database connection of a forwarded session's transaction.
+    func transactionEndedWhileIdle()
     /// The session's named locks are gone, and another client may take them.
     func namedLocksLost()
     func close()
@@ -54,6 +56,7 @@ final class StatementDriver: IterationEndWork {
     init(_ scope: SessionScope) {
         self.scope = scope
         localExecutor = LocalExecutor(scope)
+        localExecutor.connection.onLostWithState = { [weak self] in self?.localConnectionLost() }
         localExecutor.pipelinedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
     }
 
@@ -81,11 +84,7 @@ final class StatementDriver: IterationEndWork {
             if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
             context.lacksLease = !environment.sharedState.leaderLease.isValid(nowMs: context.nowMs)
             context.isThrottling = environment.sharedState.writeGate.isThrottling
-            let inTransaction: Bool = inPlace(&scope.state) { $0.inTransaction }
-            context.delaysInserts = environment.sharedState.insertDelay.isActive(
-                nowMs: context.nowMs,
-                inTransaction: inTransaction
-            )
+            context.isInGracePeriod = environment.sharedState.gracePeriod.isOpen
         }
         return context
     }
@@ -100,8 +99,22 @@ final class StatementDriver: IterationEndWork {
     private func ensureForwardingExecutor() -> ForwardingExecutor {
         if let forwardingExecutor { return forwardingExecutor }
         let new = ForwardingExecutor(scope) { [weak self] in self?.pipeline?.namedLocksLost() }
+        new.onLostWhileIdle = { [weak self] in self?.replayer.connectionLost(isDeliberate: $0) }
         forwardingExecutor = new
         return new
+    }
+
+    /// A transaction that was ended on a living master has lost its locks, and must not return with a later one.
+    private func localConnectionLost() {
+        guard environment.role == .master, scope.localState.inTransaction, scope.state.isDriverClient else { return }
+        environment.checkWhetherDatabaseIsLost { [self] isDatabaseLost in
+            guard !isDatabaseLost, let pipeline else { return }
+            if scope.state.isForwarded {
+                pipeline.transactionEndedWhileIdle()
+            } else {
+                replayer.connectionLost(isDeliberate: true)
+            }
+        }
     }
 
     // MARK: Statements
@@ -197,6 +210,11 @@ final class StatementDriver: IterationEndWork {
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context))
             }
+        case .awaitGracePeriod:
+            guard environment.sharedState.gracePeriod.isOpen else {
+                return perform(scope.machine.backoffEnded(context))
+            }
+            environment.afterGracePeriod { [self] in perform(scope.machine.backoffEnded(context)) }
         case .awaitAdmission:
             isThrottled = true
             perform(scope.machine.admissionScheduled(afterMs: environment.sharedState.writeGate.admit(), context))
@@ -437,6 +455,19 @@ final class StatementDriver: IterationEndWork {
         }
         guard environment.conditions.notReadyError == nil else { return done(nil) }
         environment.check(Mentions(inAnyDatabase: names), reaches: .nonTransactional, done: done)
+    }
+
+    /// Calls `done` with whether the master accepts that the replayed transaction has held its locks since that term.
+    func claimLocks(from term: MasterTerm, done: @escaping (Bool) -> Void) {
+        guard environment.role == .slave else {
+            return done(environment.sharedState.gracePeriod.acceptsClaim(from: term))
+        }
+        guard let level = scope.state.forwarding.masterLevel, let forwardingExecutor else { return done(false) }
+        // A master of release 0.4.0 has no grace period.
+        guard level >= .splitRequests else { return done(true) }
+        forwardingExecutor.sendStatelessRequest(.claim(term)) {
+            if case .succeeded = $0 { done(true) } else { done(false) }
+        }
     }
 
     /// Forwards `.outcome`, and answers it with an error if the master cannot.

@@ -68,6 +68,12 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case witnessNotReminded = "witness-not-reminded"
     /// A master answers a gateway's reads for as long as it has not stepped down.
     case readWithoutLease = "read-without-lease"
+    /// A new master runs all statements while former holders reclaim their locks.
+    case waitersRunInGrace = "waiters-run-in-grace"
+    /// A master accepts a claim after its grace period.
+    case lateClaimAccepted = "late-claim-accepted"
+    /// A master accepts a claim on the locks of any earlier master.
+    case claimSkipsMaster = "claim-skips-master"
     /// A gateway's restart forgets the latest master.
     case gatewayForgetsMaster = "gateway-forgets-master"
 

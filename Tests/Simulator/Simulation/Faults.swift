@@ -75,6 +75,7 @@ extension SimulatedCluster {
         if options.scenario == .gatewayReads { gateway?.read() }
         let serving = nodes.filter { $0.isUp && $0.isServing }
         guard let node = serving.randomElement(using: &random) else { return }
+        if let server = node.leading?.server, !node.isPaused { lock?.step(on: server) }
         if let forced, !isCalm, !(node.isOnForcedSide ? forced.hasClients.forced : forced.hasClients.other) { return }
         if chance(50) { node.put(.read, inUs: 0) }
         for _ in 0..<random.number(in: 1..<4) {

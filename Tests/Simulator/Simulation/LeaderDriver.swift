@@ -169,6 +169,12 @@ extension SimulatedNode {
 
     private func serve() {
         tell("serves")
+        if let leading {
+            cluster.lock?.masterServes(
+                leading,
+                formerWriter: leading.takeover == nil ? nil : log.position(leading.tailCount - 1).gtid?.serverID
+            )
+        }
         servingSinceUs = cluster.nowUs
         firstServedUs = firstServedUs ?? cluster.nowUs
         if isManual {

@@ -81,6 +81,8 @@ package final class SimulatedCluster {
             nodes[1].isManual = true
 
         }
+        // A forced promotion, or a failover with too few acks, may lose a master's marker.
+        if options.scenario == .membership || options.scenario == .manual { lock = SimulatedLock(self) }
         if options.hasGateway { gateway = SimulatedGateway(self, host: random.number(in: 0..<3)) }
         put(.client, inUs: random.number(in: weather.clientGapUs))
         put(.fault, inUs: random.number(in: weather.faultGapUs))
@@ -169,6 +171,7 @@ package final class SimulatedCluster {
 
     /// Faults for as long as the options say, then calm, until the cluster is at rest or its time is up.
     var ledger: ConfigurationLedger = ConfigurationLedger()
+    var lock: SimulatedLock?
 
     package func run() -> SimulationOutcome {
         while outcome.events < options.steps, checker.violation == nil, step() {}

@@ -37,6 +37,7 @@ package struct SimulationOutcome: Sendable {
     package var interruptedSnapshots: Int = 0
     /// The number of runs that ended in the documented wait for a voter that needs a snapshot.
     package var stallsAtGap: Int = 0
+    package var reclaims: Int = 0
     package var suspensions: Int = 0
     package var reversions: Int = 0
     /// The number of masters that a gateway has followed.
@@ -54,7 +55,8 @@ extension SimulationOutcome {
         \(forcedSideLosses) lost by the forced side, \(relays) logs handed over, \(siteHandovers) handovers to the \
         preferred site, \(demotions) votes taken, \(acksChanges) changes of acks, \(purges) purges, \(snapshots) \
         snapshots installed and \(interruptedSnapshots) interrupted, \(suspensions) suspensions, \(reversions) \
-        reverted witnesses, \(gatewayMasters) masters of a gateway, \(stallsAtGap) stalls at a gap
+        reverted witnesses, \(gatewayMasters) masters of a gateway, \(stallsAtGap) stalls at a gap, \(reclaims) locks \
+        reclaimed
         """
     }
 
@@ -77,6 +79,7 @@ extension SimulationOutcome {
         snapshots += other.snapshots
         interruptedSnapshots += other.interruptedSnapshots
         stallsAtGap += other.stallsAtGap
+        reclaims += other.reclaims
         suspensions += other.suspensions
         reversions += other.reversions
         gatewayMasters += other.gatewayMasters

@@ -268,7 +268,8 @@ import StatementGate
             }
             admin.synchronizeEvents { result in
                 if case .success = result {
-                    admin.setScheduler(isOn: isWanted && duty == .master, finish)
+                    // An event could take a lock that a replay is about to claim.
+                    admin.setScheduler(isOn: isWanted && duty == .master && !self.context.gracePeriod.isOpen, finish)
                 } else {
                     finish(result)
                 }

@@ -2,6 +2,7 @@ import AdminAPI
 import AdminService
 import Authentication
 import ClusterModel
+import Consensus
 import DataDirectory
 import EventLoop
 import GatewayMachine
@@ -60,6 +61,7 @@ import TextFrontEnd
     private var masterHeardMs: Int = 0, formerMasterHeardMs: Int = 0
     private var lastReportMs: Int = 0
     private var lastLoggedReason: String?
+    private var claimExpiry: ClaimExpiry = ClaimExpiry()
 
     init(
         _ loop: EventLoop,
@@ -215,6 +217,8 @@ import TextFrontEnd
         case .dialed: locator.dialed(address)
         case .message(let message): handle(message, from: address)
         case .ended(let reason):
+            checkClaimExpiry()
+            if address == master, reason == MemberLink.closedByNode { claimExpiry.masterEnded() }
             descriptions[address] = nil
             locator.linkEnded(address, reason: reason)
         }
@@ -240,7 +244,9 @@ import TextFrontEnd
             }
             locator.received(heartbeat, standing, members: Set(list.keys), from: address)
             followMaster()
-            if address == master { masterHeardMs = EventLoop.nowMs() }
+            guard address == master else { return }
+            masterHeardMs = EventLoop.nowMs()
+            claimExpiry.masterHeard(nowMs: masterHeardMs)
         case .kill(let request, let kill):
             clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, outcome: $0)) }
         case .renewedKey(let text):
@@ -248,7 +254,7 @@ import TextFrontEnd
         case .revoked:
             locator.keyRevoked()
             links[address]?.restart(because: "has revoked the key")
-        case .features, .report, .killed: break
+        case .features, .report, .killed, .lockClaimsSettled: break
         }
     }
 
@@ -271,7 +277,18 @@ import TextFrontEnd
 
     // MARK: The master
 
+    private func checkClaimExpiry() {
+        // The master counts from the last report that it has received.
+        let limitMs: Int =
+            GatewayLeases.silenceMsMax(electionTimeoutMs: electionTimeoutMs) - MasterLocator.reportIntervalMs * 3 / 2
+        if claimExpiry.takeExpiry(afterMs: limitMs, nowMs: EventLoop.nowMs()) {
+            clients.broadcast { $0.forfeitLocks() }
+        }
+    }
+
     private func followMaster() {
+        checkClaimExpiry()
+        if locator.isFormerMasterReplaced { claimExpiry.masterEnded() }
         if locator.history != historyFile.history { clients.nodeChanged() }
         historyFile.store(locator.history)
         if let heartbeat = locator.mastersHeartbeat, let address = locator.master {
@@ -288,6 +305,9 @@ import TextFrontEnd
         guard let master else { return }
         log.notice("forwarding to the master", ["master": "\(master)"])
         clients.broadcast { $0.masterChanged() }
+        if let epoch = locator.mastersHeartbeat?.epoch {
+            clients.whenClaimsSettled { [weak link = links[master]] in link?.send(.lockClaimsSettled(epoch: epoch)) }
+        }
         if let list = descriptions[master]?.members { members.record(list, isFromMaster: true) }
         updateLinks()
     }

@@ -31,6 +31,8 @@ import PeerProtocol
         channel.highWaterBytes = 2 * GatewayMessage.bytesMax
     }
 
+    private(set) var peerFeatures: [Feature] = []
+
     /// The link ends if the peer has not read the earlier messages.
     func send(_ message: GatewayMessage) {
         guard !channel.isOutputFull else { return channel.close() }
@@ -69,7 +71,8 @@ import PeerProtocol
             while try reader.deliverNext({
                 message = $0.first == UInt8(ascii: "{") ? JSON.decode($0) : GatewayMessage(openingPayload: $0)
             }) {
-                if case .features? = message {
+                if case .features(let features)? = message {
+                    peerFeatures = features
                     hasReceivedFeatures = true
                 } else if !hasReceivedFeatures {
                     onEvent.take()?(.earlyRelease)

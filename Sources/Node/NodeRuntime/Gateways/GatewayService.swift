@@ -27,6 +27,7 @@ import Telemetry
         var sentHeartbeat: GatewayMessage.Heartbeat?
         var sentDescriptionCount: Int = 0
         var sentKey: GatewayKey?
+        var settledEpoch: UInt64?
 
         init(_ channel: GatewayChannel) {
             self.channel = channel
@@ -38,7 +39,7 @@ import Telemetry
     private static let linksMax: Int = 2048
     private static let tickMs: Int = 20
     private static let heartbeatsPerElectionTimeout: Int = 5
-    private static let silenceMsMax: Int = 5 * MasterLocator.reportIntervalMs
+
     private static let retryMs: Int = 200
     private static let killTimeoutMs: Int = 2000
 
@@ -65,6 +66,23 @@ import Telemetry
     }
 
     private var context: NodeContext { node.context }
+    private var silenceMsMax: Int {
+        GatewayLeases.silenceMsMax(electionTimeoutMs: context.settings.failover.electionTimeoutMs)
+    }
+
+    /// Returns the gateways whose sessions may have held locks on an earlier master, by name and address.
+    func claimants(in epoch: Epoch) -> [String: GracePeriod.Claimant] {
+        var claimants: [String: GracePeriod.Claimant] = [:]
+        for link in links.values {
+            guard let report = link.report, let slot = report.slot else { continue }
+            let name: String = "gateway \(slot) at \(link.address)"
+            // A gateway may know this node under two addresses, and tells only one link.
+            guard claimants[name] != .settled else { continue }
+            let isAnnounced: Bool = link.channel.peerFeatures.contains(.lockClaims) || link.sentHeartbeat?.slot == nil
+            claimants[name] = link.settledEpoch == epoch.rawValue ? .settled : isAnnounced ? .reclaiming : .unannounced
+        }
+        return claimants
+    }
 
     /// Nil unless this node is a master that can admit gateways.
     private var revokedKeys: Set<String>? {
@@ -133,6 +151,7 @@ import Telemetry
             link.channel.send(.renewedKey(key.text))
         case .message(.killed(let request, let outcome)) where pendingKills[request]?.link == number:
             pendingKills.removeValue(forKey: request)?.done(outcome)
+        case .message(.lockClaimsSettled(let epoch)): link.settledEpoch = epoch
         case .message: break
         case .earlyRelease:
             links[number] = nil
@@ -144,7 +163,7 @@ import Telemetry
     /// The timer runs only while there are gateways.
     private func tick() {
         let nowMs: Int = EventLoop.nowMs()
-        endSessions(of: leases.expire(olderThanMs: Self.silenceMsMax, nowMs: nowMs))
+        endSessions(of: leases.expire(olderThanMs: silenceMsMax, nowMs: nowMs))
         readRevokedKeysIfDue()
         let revokedKeys: Set<String>? = revokedKeys
         let isAdmitting: Bool = revokedKeys != nil && node.splitResponder.exclusionError == nil
@@ -158,7 +177,7 @@ import Telemetry
         for (number, link) in links {
             let isRevoked: Bool = GatewayLeases.isRevoked(link.keyID, revokedKeys ?? [])
             if isRevoked { link.channel.send(.revoked) }
-            if isRevoked || nowMs - link.heardAtMs > Self.silenceMsMax {
+            if isRevoked || nowMs - link.heardAtMs > silenceMsMax {
                 links.removeValue(forKey: number)?.channel.close()
             } else if link.report != nil {
                 send(heartbeat, on: link, isAdmitting: isAdmitting, nowMs: nowMs)
@@ -198,7 +217,7 @@ import Telemetry
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
         var heartbeat: GatewayMessage.Heartbeat = common
         if isAdmitting { heartbeat.slot = link.sentHeartbeat?.slot ?? renewLease(of: link) }
-        if heartbeat.slot != nil, link.sentHeartbeat?.slot == nil { node.clients.sharedState.gatewayArrived() }
+        if heartbeat.slot != nil, link.sentHeartbeat?.slot == nil { context.gracePeriod.replaysAdvanced(by: 0) }
         let intervalMs: Int = min(
             MasterLocator.reportIntervalMs,
             isAdmitting ? common.electionTimeoutMs / Self.heartbeatsPerElectionTimeout : .max

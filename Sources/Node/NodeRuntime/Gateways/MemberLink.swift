@@ -13,6 +13,7 @@ import TLS
         case ended(String)
     }
 
+    static let closedByNode: String = "has closed the connection"
     private static let connectTimeoutMs: Int = 1500
     private static let oldRelease: String =
         "runs a release that is too old for this gateway: " + DDBVersion.upgradeAdvice
@@ -84,7 +85,7 @@ import TLS
         case .earlyRelease: restart(because: Self.oldRelease)
         case .closed(.tlsFailed):
             restart(because: asksForReason ? "does not accept the gateway's key, or runs a release before 0.3.0" : nil)
-        case .closed: restart(because: "has closed the connection")
+        case .closed: restart(because: Self.closedByNode)
         }
     }
 

@@ -255,7 +255,11 @@ extension RoleController: ElectionDelegate {
         // If the leader is not in the member list, its address is known only from an existing replication link.
         if let member = memberSet.member(leader) { roles.leaderLink?.follow(elections.address(of: member), leader) }
         if case .slave = current { node.clients.broadcast { $0.masterChanged() } }
+        guard !context.isWitness else { return }
+        node.clients.whenClaimsSettled { [self] in elections.sendRequest(leader, .lockClaimsSettled(epoch)) { _ in } }
     }
+
+    func claimsExpired() { node.clients.broadcast { $0.forfeitLocks() } }
 
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
         context.isRelayingLog = false
@@ -284,6 +288,7 @@ extension RoleController: ElectionDelegate {
     }
 
     private func fenceDatabase(_ why: StepDownReason, keepingServerAt position: Position?) {
+        elections.announceLockClaims()
         roles.fencingBegan()
         context.replicationLog.detachJournal()
         database.disconnect(

@@ -46,13 +46,15 @@ package enum ForwardedRequest: Equatable, Sendable {
     case moreStatements
     /// The client has sent COM_RESET_CONNECTION. The session keeps its login, options and database.
     case reset
+    /// Asks whether the replayed transaction has got the locks that it had in this term back within the grace period.
+    case claim(MasterTerm)
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption,
             commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession,
             beginSession
-        case keepAlive, kill, moreStatements, reset
+        case keepAlive, kill, moreStatements, reset, claim
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being
@@ -102,6 +104,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: .kill
         case .moreStatements: .moreStatements
         case .reset: .reset
+        case .claim: .claim(MasterTerm(rawValue: try reader.integer(UInt64.self)))
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames:
             .checkNames(Set(reader.unreadBytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }))
@@ -204,6 +207,9 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: begin(.kill)
         case .moreStatements: begin(.moreStatements)
         case .reset: begin(.reset)
+        case .claim(let term):
+            begin(.claim)
+            frame.append(littleEndian: term.rawValue)
         }
     }
 

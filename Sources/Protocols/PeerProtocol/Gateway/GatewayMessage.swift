@@ -102,6 +102,8 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
     /// The gateway's key under the cluster's new secret.
     case renewedKey(String)
     case revoked
+    /// The gateway's sessions have claimed their locks on the master of this epoch, or have given up.
+    case lockClaimsSettled(epoch: UInt64)
 
     package static let version: Int = 1
     package static let bytesMax: Int = 128 << 10
@@ -136,7 +138,7 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
             heartbeat.electionTimeoutMs = Int(UInt32(clamping: heartbeat.electionTimeoutMs))
             return .heartbeat(heartbeat)
         case .members(let cluster, let addresses): return .members(cluster: word(cluster), addresses: addresses)
-        case .features, .killed, .defaults, .kill, .renewedKey, .revoked: return self
+        case .features, .killed, .defaults, .kill, .renewedKey, .revoked, .lockClaimsSettled: return self
         }
     }
 }

@@ -4,8 +4,8 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
     /// still unused, and says whether names lead to a non-transactional table. Both sides exchange a database's name in
     /// UTF-8 if it is not ASCII.
     case fencedRecovery = 3
-    /// From release 0.5.0 on, a master can be told that another statement of the client's request follows, and resets a
-    /// session.
+    /// From release 0.5.0 on, a master can be told that another statement of the client's request follows. It also
+    /// resets a session, and judges claims on locks.
     case splitRequests
 
     package static let current: ForwardingLevel = .splitRequests

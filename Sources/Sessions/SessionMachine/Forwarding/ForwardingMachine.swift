@@ -380,6 +380,7 @@ package struct ForwardingMachine {
         }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
         if case .checkNames = step { return finishExchange(Self.outcome(end)) }
+        if case .claim = step { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(_, let began) = end, began != position {
             // Another transaction has committed since the client began its snapshot.
             return abandonConnection(reason: "the snapshot cannot move")
@@ -434,7 +435,7 @@ package struct ForwardingMachine {
             )
             return [.disconnect]
                 + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
-        case .outcome, .checkNames, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
+        case .outcome, .checkNames, .claim, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
         case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
         case .database:
             return finishExchange(

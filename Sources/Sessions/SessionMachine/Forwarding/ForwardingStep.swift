@@ -28,6 +28,8 @@ package enum ForwardingStep {
     case outcome(TransactionID, isForClient: Bool)
     /// Asks whether one of these identifiers leads to a non-transactional table.
     case checkNames(Set<String>)
+    /// Asks whether the replayed transaction has got the locks that it had in this term back in time.
+    case claim(MasterTerm)
 
     /// The reply to `checkNames` if none does. Any other success means that one may.
     package static let noLastingWritesReply: [ReplyField] = [.bareKey("none")]
@@ -44,7 +46,7 @@ package enum ForwardingStep {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
         case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome,
-            .checkNames:
+            .checkNames, .claim:
             false
         }
     }
@@ -55,7 +57,7 @@ package enum ForwardingStep {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
-            .commitID, .beginSnapshot, .checkNames, .reset:
+            .commitID, .beginSnapshot, .checkNames, .claim, .reset:
             false
         }
     }
@@ -65,7 +67,7 @@ package enum ForwardingStep {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement,
-            .closeCursor, .outcome, .checkNames, .reset:
+            .closeCursor, .outcome, .checkNames, .claim, .reset:
             isReplyRelayed
         }
     }
@@ -137,7 +139,7 @@ struct ReplayProgress {
             isLinearizable = false
             isAutocommitOff = false
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome,
-            .checkNames:
+            .checkNames, .claim:
             break
         }
     }

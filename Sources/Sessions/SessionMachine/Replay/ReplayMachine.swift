@@ -7,7 +7,7 @@ package import StatementGate
 /// It acts as a client of `SessionMachine` that retries: it runs the recorded statements again, and accepts the result
 /// only if every reply is the one that the real client received.
 ///
-///     idle ─► running ─► awaitingChange ─► replaying ─► running or idle
+///     idle ─► running ─► awaitingChange ─► replaying ─► claiming ─► running or idle
 ///       └────────── lost while idle ─────────►┘
 ///
 /// An error that promises a complete rollback reaches the client only after `LastingWrites` has confirmed that promise.
@@ -31,6 +31,8 @@ package struct ReplayMachine {
         case rewind(SessionCheckpoint)
         /// Run a recorded statement without sending its reply to the client, then call `statementEnded`.
         case replay(TransactionRecord.Entry)
+        /// Ask the master whether the replay has got the locks of that term back in time, then call `claimAnswered`.
+        case claim(MasterTerm)
         /// Run the client's statement again, then call `statementEnded`.
         case resume(Request, isRepetition: Bool)
         /// The transaction is lost. The session's next statement must get this error.
@@ -49,10 +51,13 @@ package struct ReplayMachine {
         /// Only a change of master justifies a replay. Any other lost connection may have been ended on purpose.
         case awaitingChange(ReplyError, deadlineMs: Int)
         case replaying(index: Int)
+        /// The term is the one in which the replay has run.
+        case claiming(in: MasterTerm?)
         case confirmingRollback(ReplyError, names: Set<String>)
     }
 
-    private static let changeWaitMs: Int = 1000
+    /// A connection that ends this long before a change of master has not ended because of it.
+    package static let changeWaitMs: Int = 1000
     private static let pollIntervalMs: Int = 10
     private static let attemptsMax: Int = 3
 
@@ -83,6 +88,16 @@ package struct ReplayMachine {
     /// Whether the transaction could be replayed if its master were replaced at this moment.
     package var canSurviveSwitchover: Bool {
         record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable)
+    }
+
+    /// Whether the transaction has locks on a former master, for which the new master's grace period should wait.
+    package func hasUnsettledClaim(_ node: NodeConditions) -> Bool {
+        guard let record, record.claimedTerm != nil else { return false }
+        return switch phase {
+        case .idle, .running: record.masterGeneration != node.masterGeneration
+        case .awaitingChange, .replaying, .claiming: true
+        case .confirmingRollback: false
+        }
     }
 
     private var isRequestRepeatable: Bool {
@@ -145,7 +160,7 @@ package struct ReplayMachine {
         nowMs: Int
     ) -> [Action]? {
         switch phase {
-        case .idle, .awaitingChange, .confirmingRollback: return nil
+        case .idle, .awaitingChange, .claiming, .confirmingRollback: return nil
         case .replaying(let index):
             if reply.heldError != nil { return awaitChange(.replayFailed, node, nowMs: nowMs) }
             let isSame: Bool =
@@ -153,7 +168,11 @@ package struct ReplayMachine {
             guard isSame, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
             else { return fail() }
             record?.entryReplayed(index, in: state.term(node))
-            return replay(from: index + 1)
+            guard index + 1 == record?.entries.count, let claimed = record?.claimedTerm else {
+                return replay(from: index + 1)
+            }
+            phase = .claiming(in: state.term(node))
+            return [.claim(claimed)]
         case .running:
             guard let error = reply.heldError else {
                 if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
@@ -198,6 +217,10 @@ package struct ReplayMachine {
         record?.holdsNamedLocks = state.mayHoldNamedLocks
         guard hasExecuted, !request.form.isPreparation, let kind = statement?.classification else { return }
         record?.lastInsertID = state.local.lastInsertID
+        record?.term = state.term(node)
+        if record?.entries.count == 1 || record?.entries.isEmpty == true, state.mayBeSerializable(node) {
+            record?.isSerializable = true
+        }
         var values = values
         if kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID) {
             // A result set has no insert ID.
@@ -230,6 +253,18 @@ package struct ReplayMachine {
         return [.delay(milliseconds: Self.pollIntervalMs)]
     }
 
+    package mutating func claimAnswered(isAccepted: Bool, _ state: borrowing SessionState, _ node: NodeConditions)
+        -> [Action]
+    {
+        guard case .claiming(let term) = phase, let entryCount = record?.entries.count else { return [] }
+        guard isAccepted, !state.hasLostState, state.term(node) == term else { return fail() }
+        record?.term = term
+        return replay(from: entryCount)
+    }
+
+    /// The transaction may have lost its locks on a master that went on, so no later master may restore it.
+    package mutating func locksForfeited() { record?.isForfeited = true }
+
     package mutating func sessionEnded() { self = ReplayMachine() }
 
     private mutating func awaitChange(_ error: ReplyError, _ node: NodeConditions, nowMs: Int) -> [Action] {
@@ -238,7 +273,7 @@ package struct ReplayMachine {
     }
 
     private mutating func beginReplay() -> [Action] {
-        guard let record, attemptCount < Self.attemptsMax else { return fail() }
+        guard let record, !record.isForfeited, attemptCount < Self.attemptsMax else { return fail() }
         attemptCount += 1
         return [.rewind(record.checkpoint)] + replay(from: 0)
     }

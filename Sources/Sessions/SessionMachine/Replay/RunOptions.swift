@@ -6,6 +6,8 @@ package struct PinnedValues: Equatable, Sendable {
     /// The server's generator works modulo this number, and is uniform only if its two seeds cover that whole range.
     private static let randomModulus: UInt64 = 0x3fff_ffff
 
+    package static let lockWaitVariable: String = "innodb_lock_wait_timeout"
+
     /// The master's time at the statement's start, or 0 if it is unknown.
     package var unixTimeMicroseconds: UInt64
     /// The seed of RAND(), or 0 if the node chose none.
@@ -21,10 +23,16 @@ package struct PinnedValues: Equatable, Sendable {
         self.insertID = insertID
     }
 
-    /// The statements to run before and after the client's statement. Nil if no value is pinned.
-    package var statements: (pin: String, unpin: String)? {
+    /// Returns the statements to run before and after the client's statement, or nil if no value is pinned.
+    ///
+    /// - Parameter lockWait: the session's timeout for row locks, if the statement must not wait for one.
+    package func statements(restoringLockWait lockWait: String? = nil) -> (pin: String, unpin: String)? {
         var pins: [String] = []
         var defaults: [String] = []
+        if let lockWait {
+            pins.append("\(Self.lockWaitVariable)=0")
+            defaults.append("\(Self.lockWaitVariable)=\(lockWait)")
+        }
         if unixTimeMicroseconds != 0 {
             let fraction = String(unixTimeMicroseconds % 1_000_000 + 1_000_000).dropFirst()
             // The server converts the value to a double and truncates it. The extra digit keeps it from losing a

@@ -42,6 +42,13 @@ package struct TransactionRecord {
     /// Whether the client relies on a named lock. Another client may get that lock before a replay does, so none may
     /// begin.
     var holdsNamedLocks: Bool = false
+    /// Whether a statement may have taken a row lock.
+    private(set) var mayHoldRowLocks: Bool = false
+    /// The term in which the transaction last ran whole. It is nil if a slave's database ran it.
+    var term: MasterTerm?
+    var isForfeited: Bool = false
+    /// Whether a plain read may take row locks too.
+    var isSerializable: Bool = false
     private(set) var entries: [Entry] = []
     /// It is false only if the server has reported that the transaction wrote nothing.
     private(set) var mayHaveWritten: Bool = false
@@ -78,6 +85,9 @@ package struct TransactionRecord {
         state.lastInsertID = lastInsertID
         return state
     }
+
+    /// The term whose locks a replay must claim, if it must.
+    var claimedTerm: MasterTerm? { mayHoldRowLocks ? term : nil }
 
     /// Whether the next statement runs inside the transaction instead of under autocommit.
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
@@ -119,6 +129,13 @@ package struct TransactionRecord {
         byteCount += request.sql.count + Self.entryOverheadBytes
         if case .execution(let parameters) = request.form { byteCount += parameters.byteCount }
         mayHaveWritten = !writes.isEmpty
+        if kind.setsOnlyNextTransaction,
+            String(decoding: request.sql, as: UTF8.self).uppercased().contains("SERIALIZABLE")
+        {
+            isSerializable = true
+        }
+        let mayLock: Bool = kind.isWrite || isSerializable || kind.sessionFacts.contains(.callsFunction)
+        if mayHaveWritten || mayLock && kind.transactionVerb == nil { mayHoldRowLocks = true }
         hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.error == nil
         var values: PinnedValues = values
         // The server reads its clock for each part of a compound statement, and one pin would give them all the same

@@ -57,10 +57,12 @@ struct SessionSettings: Equatable {
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.
-    var choosesRepeatableRead: Bool {
+    var choosesRepeatableRead: Bool { choosesIsolation("REPEATABLE") }
+    var choosesSerializable: Bool { choosesIsolation("SERIALIZABLE") }
+
+    private func choosesIsolation(_ word: String) -> Bool {
         let isolation = entries.last { $0.setting.variables.contains(VariableAssignments.isolation) }
-        return isolation.map { String(decoding: $0.setting.sql, as: UTF8.self).uppercased().contains("REPEATABLE") }
-            ?? false
+        return isolation.map { String(decoding: $0.setting.sql, as: UTF8.self).uppercased().contains(word) } ?? false
     }
 
     func statements(after version: Int) -> [(version: Int, sql: [UInt8])] {

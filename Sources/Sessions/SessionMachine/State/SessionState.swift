@@ -71,7 +71,7 @@ package struct SessionState {
     /// Whether the diagnostics of the last statement are on the master.
     private(set) var lastRanOnMaster = false
     /// The node's number of role changes when the session last ran a statement.
-    private(set) var seenRoleChangeCount: Int
+    package private(set) var seenRoleChangeCount: Int
     /// The number of client turns so far. A turn begins when the client sends a request after it has received all
     /// earlier replies.
     private var clientTurnCount: UInt64 = 0
@@ -505,6 +505,11 @@ package struct SessionState {
 
     /// Whether state was lost with a connection, and the client has yet to begin afresh.
     var hasLostState: Bool { stateLoss != nil || forwarding.session.isLossUnreported }
+
+    /// Whether a plain read may take row locks.
+    func mayBeSerializable(_ node: NodeConditions) -> Bool {
+        node.isSerializableByDefault || forwarding.session.settings.choosesSerializable
+    }
 
     /// Returns the term in which the last statement ran.
     func term(_ node: NodeConditions) -> MasterTerm? { lastRanOnMaster ? forwarding.masterTerm : node.term }

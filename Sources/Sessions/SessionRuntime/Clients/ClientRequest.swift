@@ -28,6 +28,7 @@ package enum ClientRequest: Equatable, Sendable {
     case database([UInt8])
     /// A slave asks whether one of these identifiers leads to a non-transactional table.
     case checkNames(Set<String>)
+    case claim(MasterTerm)
     /// Discards the session's state, except for its current database.
     case resetConnection
     /// A driver asks whether it can still use its connection.
@@ -44,7 +45,7 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed,
-            .fatal, .database, .checkNames, .resetConnection, .validate:
+            .fatal, .database, .checkNames, .claim, .resetConnection, .validate:
             false
         }
     }
@@ -77,6 +78,7 @@ extension ClientRequest {
         case .runOptions(let options)?: self = .runOptions(options)
         case .database(let name)?: self = .database(name)
         case .checkNames(let names)?: self = .checkNames(names)
+        case .claim(let term)?: self = .claim(term)
         case .commitID(let id)?: self = .commitID(id)
         case .reset?: self = .resetConnection
         case .closeCursor(let statement)?: self = .closeCursor(statement)

@@ -25,6 +25,8 @@ final class ConnectionLease {
     /// The connection's variables before the statement, by which the node sees whether a routine changed any.
     var variablesBefore: [String: String] = [:]
     var sqlModeBefore: String?
+    /// Whether the node has set the lock timeout for this statement.
+    var pinsLockWait: Bool = false
     /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a
     /// check.
     private(set) var wasInterrupted: Bool = false
@@ -49,9 +51,10 @@ final class ConnectionLease {
     var hasChangedVariables: Bool { !changedVariableNames.isEmpty }
 
     var changedVariableNames: [String] {
-        let own: Set<String> = [
+        var own: Set<String> = [
             "last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2",
         ]
+        if pinsLockWait { own.insert(PinnedValues.lockWaitVariable) }
         return connection.session.variables.compactMap {
             !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil
         }

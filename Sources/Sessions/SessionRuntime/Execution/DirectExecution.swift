@@ -126,12 +126,11 @@ final class DirectExecution: ResultSink {
         if case .localRead(let lastWrite) = route {
             return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value
         }
-        guard !environment.lacksLease, options.pinnedValues == nil, !options.isRepetition, options.outcomeID == nil,
+        guard !environment.lacksLease, !shared.gracePeriod.isOpen, options.pinnedValues == nil, !options.isRepetition,
+            options.outcomeID == nil,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
-        guard statement.classification.isWrite else { return true }
-        return !shared.writeGate.isThrottling
-            && !shared.insertDelay.isActive(nowMs: EventLoop.nowMs(), inTransaction: false)
+        return !statement.classification.isWrite || !shared.writeGate.isThrottling
     }
 
     /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
@@ -273,7 +272,8 @@ final class DirectExecution: ResultSink {
         let connection: MariaDBConnection = run.connection
         guard !end.hasMoreResults, end.warningCount == 0, !end.hasSessionChanged, connection.isOpen,
             connection.session.changeCount == run.changeCountBefore, run.probe?.gtid == nil,
-            connections.sequenceUse(by: run.statement, beganNs: beganNs) == nil
+            connections.sequenceUse(by: run.statement, beganNs: beganNs) == nil,
+            !scope.mayHaveLockOfFormerHolder(connection)
         else { return false }
         connections.recordInsertID(end.insertID, of: run.statement)
         if let probe = run.probe {

@@ -27,6 +27,8 @@ final class SessionConnection {
     var parkedLexicalMode: LexicalMode?
     /// It is valid while the session's state `hasCopiedConditions`.
     private(set) var copiedConditions: CopiedConditions?
+    /// Called when the connection has broken between two statements, and the session had state in it.
+    var onLostWithState: (() -> Void)?
     private let scope: SessionScope
     private var poolWait: (pool: ConnectionPool, ticket: PoolTicket, roleChangeCount: Int)?
     /// The environment's `databaseGeneration`, and the server's defaults, when the session got its connection.
@@ -137,7 +139,7 @@ final class SessionConnection {
         hasReachedTemporaryTable = false
         connection.onLostWhileIdle = { [weak self, unowned connection] in
             connection.discard()
-            self?.dropIfUnusable()
+            if self?.dropIfUnusable() == false { self?.onLostWithState?() }
         }
     }
 

@@ -276,7 +276,7 @@ struct StatementRunner {
         connections.markCopiedConditions(in: connection)
         var prepared = statement
         if environment.role == .master, scope.state.isDriverClient {
-            prepared.unpinSQL = pinValues(of: statement, on: connection)
+            prepared.unpinSQL = pinValues(of: statement, lease)
         }
         if let rowCount,
             !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode)
@@ -423,7 +423,8 @@ struct StatementRunner {
     ///
     /// Pinning costs two queries, so a first run does it only if the statement evidently uses the values. For any other
     /// statement the node's own clock is close enough to the server's.
-    private func pinValues(of statement: LocalStatement, on connection: MariaDBConnection) -> String? {
+    private func pinValues(of statement: LocalStatement, _ lease: ConnectionLease) -> String? {
+        let connection: MariaDBConnection = lease.connection
         guard connection.inTransaction || !connection.autocommit || statement.options.pinnedValues != nil,
             statement.transactionIDPlan == nil, environment.conditions.replaysTransactions,
             statement.statement.form.executesStatement
@@ -440,7 +441,13 @@ struct StatementRunner {
             guard isEvident else { return nil }
         }
         if !scope.state.allowsPinnedValues { values = PinnedValues(insertID: values.insertID) }
-        guard let (pin, unpin) = values.statements else { return nil }
+        // The former holders had their locks together, so a replay that would have to wait has lost one.
+        let mayLock: Bool = kind.transactionVerb == nil && (kind.isWrite || kind.sessionFacts.contains(.callsFunction))
+        lease.pinsLockWait =
+            statement.options.pinnedValues != nil && mayLock && !kind.sessionFacts.contains(.readsDiagnostics)
+        let lockWait: String? =
+            lease.pinsLockWait ? connection.session.variables[PinnedValues.lockWaitVariable] ?? "DEFAULT" : nil
+        guard let (pin, unpin) = values.statements(restoringLockWait: lockWait) else { return nil }
         // The server may forbid setting the time. The statement then runs unpinned, and a replay still compares its
         // reply.
         connection.query(pin) { _ in }
@@ -642,6 +649,9 @@ struct StatementRunner {
                 return handleDatabaseError(statement, .closed, stream, lease)
             }
             guard let gtid = stream.gtid else {
+                if scope.mayHaveLockOfFormerHolder(lease.connection) {
+                    return confirmLeadershipAndReply(statement, result, stream, lease)
+                }
                 // The session stays on the master until its transaction ends.
                 guard scope.mustQueryReadPosition, !lease.connection.inTransaction else {
                     return handleSuccess(statement, result, stream, lease)
@@ -656,6 +666,25 @@ struct StatementRunner {
                 }
             }
         }
+    }
+
+    /// A former master's statement ends as if its connection had broken, after which its transaction is replayed.
+    private func confirmLeadershipAndReply(
+        _ statement: LocalStatement,
+        _ result: ResultEnd,
+        _ stream: ReplyStream,
+        _ lease: ConnectionLease
+    ) {
+        func conclude(isConfirmed: Bool) {
+            guard lease.isActive else { return }
+            guard isConfirmed, !scope.hasRoleChanged, lease.connection.isOpen else {
+                lease.connection.close()
+                return handleDatabaseError(statement, .closed, stream, lease)
+            }
+            handleSuccess(statement, result, stream, lease)
+        }
+        guard !scope.hasRoleChanged else { return conclude(isConfirmed: false) }
+        environment.callDelegate({ $0.confirmedPosition($1) }, done: { conclude(isConfirmed: $0.failure == nil) })
     }
 
     /// Answers with the node's own error although the statement ran.

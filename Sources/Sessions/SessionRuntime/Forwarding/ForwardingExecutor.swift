@@ -33,6 +33,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     /// Whether the current request may commit, so that its reply acknowledges a write.
     private var mayCommit = false
     private let onNamedLocksLost: () -> Void
+    /// Called when the master has ended the connection between two requests, with whether it has given a reason.
+    var onLostWhileIdle: ((_ isDeliberate: Bool) -> Void)?
 
     init(_ scope: SessionScope, onNamedLocksLost: @escaping () -> Void) {
         self.scope = scope
@@ -213,6 +215,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .reset: connection.send(.reset)
         case .outcome(let id, _): connection.send(.outcome(id))
         case .checkNames(let names): connection.send(.checkNames(names))
+        case .claim(let term): connection.send(.claim(term))
         }
     }
 
@@ -252,6 +255,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .announcedResult(let result): return scope.state.forwarding.resultAnnounced(result)
         // The master closes a session that has been idle for too long.
         case .failed(let error) where scope.state.forwarding.isIdle:
+            onLostWhileIdle?(true)
             return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
         case .failed(let error): end = .error(error)
         case .ended(let result): end = result.hasMoreResults ? nil : .result(result)
@@ -279,6 +283,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     func takeHeldRows() -> ResultBuffer? { heldRows.take() }
 
     func connectionEnded(isMalformed: Bool) {
+        if scope.state.forwarding.isIdle { onLostWhileIdle?(false) }
         if isMalformed { protocolViolated() } else { reportConnectionLoss("the connection to it ended") }
     }
 

@@ -42,6 +42,7 @@ package import NodeCore
             loops: threads.clientThreads.count,
             writeGate: context.writeGate,
             leaderLease: context.leaderLease,
+            gracePeriod: context.gracePeriod,
             mayHaveTemporaryIndex: context.database.mayHaveTemporaryIndex,
             hasRecentReaders: context.database.hasRecentReaders,
             pendingDDL: context.database.pendingDDL,

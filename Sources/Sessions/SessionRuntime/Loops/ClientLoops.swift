@@ -163,6 +163,12 @@ import Telemetry
         }
     }
 
+    /// Call this when a new master is known, after the sessions have been told so.
+    package func whenClaimsSettled(_ done: @escaping @LoopActor () -> Void) {
+        let settled: ResultCollector<Bool> = ResultCollector(allLoops.count) { _ in done() }
+        broadcast { service in service.whenClaimsSettled { LoopActor.post { settled.add(true) } } }
+    }
+
     package func findLastingWork(_ done: @escaping @LoopActor ([LastingWork]) -> Void) {
         collectFromAllLoops({ $0.sessions.values.compactMap(\.report.lastingWork) }) { done($0.flatMap(\.self)) }
     }

@@ -15,6 +15,7 @@ struct SessionDefaults: Equatable {
     /// Whether a driver's session begins with autocommit on. Pooled connections and text protocol sessions always begin
     /// with it on.
     let autocommit: Bool
+    let isSerializable: Bool
     /// The ID of the server's collation, which the handshake sends to drivers.
     let collationID: UInt8
     let collations: HandshakeCollations
@@ -39,6 +40,7 @@ struct SessionDefaults: Equatable {
         sqlMode = variables.removeValue(forKey: "sql_mode") ?? ""
         lexicalMode = LexicalMode(sqlMode: sqlMode)
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
+        isSerializable = variables.removeValue(forKey: "tx_isolation") == "SERIALIZABLE"
         collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
         let timeouts: [Int?] = ["wait_timeout", "interactive_timeout"].map { name in
@@ -72,7 +74,7 @@ struct SessionDefaults: Equatable {
         let names =
             SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + [
                 "sql_mode", "autocommit", "max_allowed_packet", "completion_type", "wait_timeout",
-                "interactive_timeout",
+                "interactive_timeout", "tx_isolation",
             ]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS \

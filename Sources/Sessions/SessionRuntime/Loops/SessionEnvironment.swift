@@ -102,6 +102,8 @@ package final class SessionEnvironment {
     // them.
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
+    /// Each session has at most one statement here.
+    private var graceWaiters: [() -> Void] = []
     private let nodeView: NodeView
     private let delegate: (any SessionDelegate)?
 
@@ -190,9 +192,7 @@ package final class SessionEnvironment {
         ) {
             conditions.masterGeneration += 1
         }
-        if replay != .off, facts.statementRole == .master, role == .slave, node.hasServedClients {
-            sharedState.insertDelay.masterBegan(nowMs: EventLoop.nowMs())
-        }
+
         nodeView.facts = facts
         defer { switchoverBeganAtMs = conditions.delaysNewWrites ? switchoverBeganAtMs ?? EventLoop.nowMs() : nil }
         conditions.role = facts.statementRole
@@ -210,6 +210,11 @@ package final class SessionEnvironment {
         conditions.readYourWritesWaitMs = facts.settings.session.readYourWritesTimeoutMs
         conditions.servesReads = facts.servesReads
     }
+
+    /// Call this only while the grace period is open.
+    func afterGracePeriod(_ done: @escaping () -> Void) { graceWaiters.append(done) }
+
+    package func gracePeriodEnded() { for done in exchange(&graceWaiters, with: []) { done() } }
 
     /// Runs `request` on the node's loop, and `done` on this one. Only a session that uses the local database may call
     /// this.
@@ -249,6 +254,7 @@ package final class SessionEnvironment {
         clientAccount = new.target?.account ?? clientAccount
         lexicalMode = defaults.lexicalMode
         conditions.defaultAutocommit = defaults.autocommit
+        conditions.isSerializableByDefault = defaults.isSerializable
         for pool in [pool, privilegedPool] { pool.use(new.target, administrator: new.administratorAccount) }
     }
 

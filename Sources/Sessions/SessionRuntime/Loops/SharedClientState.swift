@@ -19,7 +19,7 @@ package final class SharedClientState: Sendable {
     package let encryption: Encryption
     package let replicas = StockReplicas()
     let sessions = SessionDirectory()
-    let insertDelay = InsertDelay()
+    let gracePeriod: SharedGracePeriod
     let sequences: SequenceWatch
     let writeGate: WriteGate
     let leaderLease: LeaderLease
@@ -47,6 +47,7 @@ package final class SharedClientState: Sendable {
         loops: Int = 1,
         writeGate: WriteGate = WriteGate(),
         leaderLease: LeaderLease = LeaderLease(),
+        gracePeriod: SharedGracePeriod = SharedGracePeriod(),
         mayHaveTemporaryIndex: SharedFlag = SharedFlag(),
         hasRecentReaders: SharedFlag = SharedFlag(),
         pendingDDL: PendingDDL? = nil,
@@ -57,6 +58,7 @@ package final class SharedClientState: Sendable {
         self.pendingDDL = pendingDDL
         self.writeGate = writeGate
         self.leaderLease = leaderLease
+        self.gracePeriod = gracePeriod
         self.mayHaveTemporaryIndex = mayHaveTemporaryIndex
         self.hasRecentReaders = hasRecentReaders
         self.encryption = encryption
@@ -78,9 +80,6 @@ package final class SharedClientState: Sendable {
     package func setAdmission(_ gateway: AdmittedGateway?, of instance: String) {
         admittedGateways.withLock { $0[instance] = gateway }
     }
-
-    /// Call this when a gateway first learns that it may open sessions here.
-    package func gatewayArrived() { insertDelay.gatewayArrived(nowMs: EventLoop.nowMs()) }
 
     func admission(of instance: String) -> AdmittedGateway? { admittedGateways.withLock { $0[instance] } }
 

@@ -81,6 +81,25 @@ final class TransactionReplayer {
         return !actions.isEmpty
     }
 
+    var hasUnsettledClaim: Bool { machine.hasUnsettledClaim(environment.conditions) }
+    func forfeitLocks() { machine.locksForfeited() }
+
+    /// The transaction's connection has ended between two statements. Only a change of master excuses that.
+    ///
+    /// - Parameter isDeliberate: whether the master is known to have outlived it.
+    func connectionLost(isDeliberate: Bool) {
+        guard machine.isRecording else { return }
+        guard !isDeliberate else { return forfeitLocks() }
+        let generation: Int = environment.conditions.masterGeneration
+        environment.loop.after(milliseconds: ReplayMachine.changeWaitMs) {
+            [weak driver, executionCount = driver.executionCount] in
+            guard let driver, driver.executionCount == executionCount,
+                driver.replayer.environment.conditions.masterGeneration == generation
+            else { return }
+            driver.replayer.forfeitLocks()
+        }
+    }
+
     func reset() {
         machine.sessionEnded()
         environment.loop.cancel(timer.take())
@@ -111,6 +130,20 @@ final class TransactionReplayer {
                 number: 0,
                 RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed)
             )
+        case .claim(let term):
+            driver.claimLocks(from: term) { [self] isAccepted in
+                if !isAccepted {
+                    environment.log.notice(
+                        "a replay came too late to keep its locks",
+                        ["session": "\(scope.id.rawValue)"]
+                    )
+                }
+                perform(after: 0) { this in
+                    inPlace(&this.scope.state) {
+                        this.machine.claimAnswered(isAccepted: isAccepted, $0, this.environment.conditions)
+                    }
+                }
+            }
         case .resume(let request, let isRepetition):
             lastReplayed = MeasuredStatement(request.sql)
             scope.replies.holdsRollbacks = true

@@ -13,6 +13,7 @@ import Testing
 @Suite(.serialized) @LoopActor struct ElectionDriverTests {
     /// Does nothing, and remembers what it was to do.
     private final class Host: ElectionDelegate {
+        func claimsExpired() {}
         let memberSet: MemberSet
         private(set) var led: [Epoch] = []
         private(set) var followed: [NodeID?] = []

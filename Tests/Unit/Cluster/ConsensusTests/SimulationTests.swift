@@ -21,7 +21,9 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
                 && sum.configurationChanges > 0,
             "something happened at all"
         )
-        #expect(sum.purges > 0 && sum.snapshots > 0 && sum.suspensions > 0 && sum.gatewayMasters > 0)
+        #expect(
+            sum.purges > 0 && sum.snapshots > 0 && sum.suspensions > 0 && sum.gatewayMasters > 0 && sum.reclaims > 0
+        )
     }
 
     private func runSeeds(_ scenario: Scenario, count: UInt64, steps: Int) -> SimulationOutcome {

@@ -43,7 +43,8 @@ import Testing
             ), .login([1, 2]), .identity(identity), .consistency(.linearizable), .transactionID(id),
             .commitID(automaticID), .outcome(id), .closeCursor(7), .runOptions(options),
             .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .reset,
-            .checkNames(["a", "b c"]), .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
+            .checkNames(["a", "b c"]), .claim(MasterTerm(serverID: 257, run: 9)),
+            .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
             .kill,
         ]
     }

@@ -96,7 +96,7 @@ import Testing
             actions =
                 machine.backoffEnded(context) + machine.positionWaitEnded(isReached: true, context)
                 + machine.commitLookedUp(.open, context)
-        case .split, .backOff, .awaitAdmission, .classify, .lookUpCommit, .reply:
+        case .split, .backOff, .awaitGracePeriod, .awaitAdmission, .classify, .lookUpCommit, .reply:
             actions = machine.executionEnded(.succeeded(), context) + machine.stalenessMeasured(0, context)
         case .confirmPosition, .awaitPosition, .measureStaleness, .explainUnavailability, .checkSyntax, .adjust: break
         }

@@ -11,7 +11,8 @@ import Testing
         var session = SimulatedSession(.slave, isDriver: true)
         var machine = ReplayMachine()
 
-        init(_ statements: [String], hiddenWrites: TransactionWrites = []) {
+        init(_ statements: [String], hiddenWrites: TransactionWrites = [], term: MasterTerm? = nil) {
+            session.masterTerm = term
             session.node.replaysTransactions = true
             session.reportsDetails = true
             session.hiddenWrites = hiddenWrites
@@ -41,6 +42,10 @@ import Testing
             )
         }
 
+        mutating func answerClaim(isAccepted: Bool) -> [String] {
+            machine.claimAnswered(isAccepted: isAccepted, session.machine.state, session.node).map(ReplayTests.name)
+        }
+
         mutating func lose(_ sql: String, _ error: ReplyError = .masterConnectionLost) -> [String]? {
             begin(sql)
             session.node.masterGeneration += 1
@@ -65,6 +70,22 @@ import Testing
         var differing = recorder
         #expect(recorder.end(checksum: 1) == ["completed", "resume"])
         #expect(differing.end(checksum: 2) == ["rewind", "abandon", "failed", "resume"])
+    }
+
+    @Test func `a transaction with locks continues only if the new master accepts its claim`() {
+        var recorder = Recorder(Self.transaction, term: MasterTerm(serverID: 1, run: 1))
+        _ = recorder.lose("SELECT v FROM t")
+        _ = recorder.end(checksum: 0)
+        #expect(recorder.end(checksum: 1) == ["claim"])
+        var late = recorder
+        #expect(recorder.answerClaim(isAccepted: true) == ["completed", "resume"])
+        #expect(late.answerClaim(isAccepted: false) == ["rewind", "abandon", "failed", "resume"])
+    }
+
+    @Test func `a transaction whose locks a living master has taken is not replayed`() {
+        var recorder = Recorder(Self.transaction)
+        recorder.machine.locksForfeited()
+        #expect(recorder.lose("SELECT v FROM t") == ["rewind", "abandon", "failed", "resume"])
     }
 
     @Test(arguments: [

@@ -51,6 +51,7 @@ struct SimulatedSession {
     var roleChangeAtMs: Int?
     /// The position in the master's replies.
     var masterPosition = Position.start
+    var masterTerm: MasterTerm?
     /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
     var outcomes: [TransactionOutcome?] = []
     /// Called with the machine between two steps, to deliver events that do not fit its phase.
@@ -123,6 +124,7 @@ struct SimulatedSession {
                 before
             )
         case .split: preconditionFailure("no simulated text has several statements")
+        case .awaitGracePeriod: return machine.backoffEnded(context)
         case .awaitAdmission: return machine.admissionScheduled(afterMs: admissionDelayMs ?? 0, context)
         case .backOff(let milliseconds):
             nowMs += milliseconds
@@ -216,7 +218,8 @@ struct SimulatedSession {
             case .connect:
                 remote = Connection()
                 pending += machine.state.forwarding.connected()
-            case .send(.greeting): pending += machine.state.forwarding.greetingAccepted(level: .current) ?? []
+            case .send(.greeting):
+                pending += machine.state.forwarding.greetingAccepted(level: .current, term: masterTerm) ?? []
             case .send(let step): pending += answer(step)
             }
         }

@@ -1,0 +1,38 @@
+import Consensus
+import Testing
+
+struct GracePeriodTests {
+    @Test
+    func `the period ends when every claimant has settled, and accepts only claims on the last master until then`() {
+        var period = GracePeriod(formerWriter: 7, nowMs: 0)
+        period.check([.settled, .reclaiming], isReplayRunning: false, nowMs: 999)
+        #expect(period.acceptsClaim(grantedBy: 7) && !period.acceptsClaim(grantedBy: 6))
+        var late = period
+        period.check([.settled, .settled], isReplayRunning: true, nowMs: 999)
+        late.check([.reclaiming], isReplayRunning: true, nowMs: 1000)
+        #expect(!period.acceptsClaim(grantedBy: 7) && !late.acceptsClaim(grantedBy: 7))
+        period.check([.reclaiming], isReplayRunning: true, nowMs: 999)
+        #expect(!period.isOpen)
+    }
+
+    @Test func `a claimant of release 0_4_0 is waited for until replays pause`() {
+        var period = GracePeriod(formerWriter: 7, nowMs: 0)
+        period.check([.unannounced], isReplayRunning: false, nowMs: 39)
+        period.replaysAdvanced(nowMs: 39)
+        period.check([.unannounced], isReplayRunning: false, nowMs: 98)
+        period.check([.unannounced], isReplayRunning: true, nowMs: 200)
+        #expect(period.isOpen)
+        period.check([.unannounced], isReplayRunning: false, nowMs: 201)
+        #expect(!period.isOpen)
+    }
+
+    @Test func `claims expire once after a long silence, unless the master is known to have ended`() {
+        var expiry = ClaimExpiry()
+        expiry.masterHeard(nowMs: 0)
+        var ended = expiry
+        ended.masterEnded()
+        let answers = [3499, 3500, 3501].map { expiry.takeExpiry(afterMs: 3500, nowMs: $0) }
+        let hasExpiredAfterEnd = ended.takeExpiry(afterMs: 3500, nowMs: 9000)
+        #expect(answers == [false, true, false] && !hasExpiredAfterEnd)
+    }
+}
