@@ -3,9 +3,12 @@ import MySQLProtocol
 
 /// The small result set of an internal query, as text.
 package struct SmallResult: Sendable {
+    package enum ValueType: Sendable { case signed, unsigned, double, decimal, string, other }
+
     package var columns: [String] = []
     package var rows: [[String?]] = []
     fileprivate var columnTypes: [UInt8] = []
+    fileprivate var unsignedColumns: [Bool] = []
 
     /// The first field of the first row, or nil if it is NULL or there are no rows.
     package var firstField: String? { rows.first?.first.flatMap { $0 } }
@@ -14,6 +17,18 @@ package struct SmallResult: Sendable {
     package var createStatement: String { field(1) ?? "" }
 
     package func isNumeric(_ column: Int) -> Bool { Self.numericColumnTypes.contains(columnTypes[column]) }
+
+    /// It tells apart the types that a user variable can have.
+    package func valueType(_ column: Int) -> ValueType {
+        switch columnTypes[column] {
+        case 3, 8: unsignedColumns[column] ? .unsigned : .signed
+        case 5: .double
+        case 246: .decimal
+        // These are the four sizes of BLOB, and the two other strings.
+        case 249...254: .string
+        default: .other
+        }
+    }
 
     /// The named field of the first row.
     package subscript(name: String) -> String? {
@@ -43,6 +58,7 @@ final class CollectedRows: ResultSink {
     /// Each row counts as its payload size plus `rowOverheadBytes`.
     static let bytesMax = 128 << 20
     private static let rowOverheadBytes = 64
+    private static let unsignedFlag: UInt16 = 32
     /// Uses the code ER_OUT_OF_RESOURCES.
     private static let tooLargeError = DatabaseError(
         number: 1041,
@@ -59,7 +75,8 @@ final class CollectedRows: ResultSink {
     func columns(_ columns: [ColumnDefinition]) {
         result = SmallResult(
             columns: columns.map { String(decoding: $0.name, as: UTF8.self) },
-            columnTypes: columns.map(\.type)
+            columnTypes: columns.map(\.type),
+            unsignedColumns: columns.map { $0.flags & Self.unsignedFlag != 0 }
         )
     }
 

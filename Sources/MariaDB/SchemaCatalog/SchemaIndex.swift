@@ -32,6 +32,7 @@ package struct SchemaIndex: Sendable {
         /// If they include one of `stale`, there may be any others.
         package fileprivate(set) var traits: SchemaTraits = []
         fileprivate var sequences: Set<ObjectName> = []
+        package fileprivate(set) var variableNames: UserVariableNames = UserVariableNames()
 
         package var isComplete: Bool { traits.isDisjoint(with: .stale) }
     }
@@ -86,7 +87,8 @@ package struct SchemaIndex: Sendable {
             )
         }
         guard text.words != nil else {
-            return Reach(traits: traits.subtracting(ignored), sequences: Set(objects(with: .sequence).map(\.name)))
+            let sequences: Set<ObjectName> = Set(objects(with: .sequence).map(\.name))
+            return Reach(traits: traits.subtracting(ignored), sequences: sequences, variableNames: .unknown)
         }
         var all: Reach = Reach(traits: wideStaleness.subtracting(ignored))
         var starts: [SchemaScope] = named(by: text, along: path)
@@ -101,6 +103,7 @@ package struct SchemaIndex: Sendable {
             reaches[start] = found
             all.traits.formUnion(found.traits)
             all.sequences.formUnion(found.sequences)
+            all.variableNames.formUnion(found.variableNames)
         }
         all.traits.addComparison()
         return all
@@ -112,6 +115,7 @@ package struct SchemaIndex: Sendable {
         var pending: [SchemaScope] = [start.object]
         while let object = pending.popLast().flatMap({ objects[$0] }) {
             reach.traits.formUnion(object.traits)
+            reach.variableNames.formUnion(object.variableNames)
             if object.traits.contains(.sequence) { reach.sequences.insert(object.name) }
             pending += successors(of: object, along: start.path).filter { seen.insert($0).inserted }
         }

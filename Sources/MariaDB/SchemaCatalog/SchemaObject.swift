@@ -14,6 +14,7 @@ package struct SchemaObject: Sendable {
     private(set) var plainName: String?
     /// The names in the texts that run when a statement names the object.
     private(set) var mentions: [Mentions] = []
+    private(set) var variableNames: UserVariableNames = UserVariableNames()
     /// A function, a procedure and a package can have the same name.
     private var bodies: [(text: String, sqlMode: String)] = []
 
@@ -59,11 +60,12 @@ package struct SchemaObject: Sendable {
         .sessionView: "(last_insert_id|row_count|found_rows|connection_id|lastval|nextval|get_lock)[(]|`[(]",
         .runsDynamicSQL: "(?<![[:alpha:]_$])execute(?![[:alnum:]_$])",
         .leavesState: """
-        @|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)\
+        @|get_lock|release_(all_)?lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)\
         |nextval|next[[:space:]]+value|sys`?[.]
         """,
         .leavesMoreThanVariables: """
-        temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role\
+        temporary|get_lock|release_(all_)?lock|prepare|execute\
+        |transaction[[:space:]]+(isolation|read)|set[[:space:]]+role\
         |(?<![[:alnum:]_$])(timestamp|insert_id|rand_seed[12])`?[[:space:]]*:?=
         """,
         .assignsVariable: """
@@ -72,7 +74,7 @@ package struct SchemaObject: Sendable {
         |(into|[*]/|(#|--[[:space:]]).*[[:cntrl:]])[[:space:]]*([[:alnum:]_$.`]*[[:space:]]*,[[:space:]]*)*@[^@]\
         |call[[:space:]][^;]*[(,][[:space:]]*@[^@]
         """,
-        .takesLockOrRole: "(?<![[:alnum:]_$])(get_lock|set[[:space:]]+role)(?![[:alnum:]_$])",
+        .takesLockOrRole: "(?<![[:alnum:]_$])(get_lock|release_(all_)?locks?|set[[:space:]]+role)(?![[:alnum:]_$])",
         .createsTemporaryTable:
             "(?<![[:alpha:]_$])(?<!drop )temporary([[:space:]]+(table|sequence)|[[:space:]]*[/#*-])",
         .readsConnectionID: "(?<![[:alpha:]_$.])connection_id`?[[:space:]]*[(/]|pseudo_thread_id",
@@ -115,6 +117,7 @@ package struct SchemaObject: Sendable {
 
     private mutating func addDefinition(_ definition: DefinitionRow) {
         mentions.append(Mentions(definition: definition.text, in: name.database))
+        variableNames.formUnion(UserVariableNames(definition: definition.text))
         traits.formUnion(definition.traits)
         traits.addComparison()
     }
@@ -154,6 +157,7 @@ package struct SchemaObject: Sendable {
             for row in rows {
                 routine.addDefinition(row.definition)
                 routine.bodies.append((row.body, row.sqlMode))
+                routine.variableNames.formUnion(UserVariableNames(definition: row.body))
                 routine.plainName = row.plainName
                 if row.type != "PROCEDURE" { routine.traits.insert(.function) }
                 if row.type == "PACKAGE BODY", mayDeclareVariables(row.definition.text) {
@@ -163,6 +167,7 @@ package struct SchemaObject: Sendable {
             routine.removeOwnCounts()
             // The server's own procedures use user variables.
             if name.database == "sys" {
+                routine.variableNames = .unknown
                 routine.traits =
                     ["execute_prepared_stmt", "create_synonym_db"].contains(name.name)
                     ? [.leavesState, .defines] : .leavesState
@@ -246,6 +251,7 @@ package struct SchemaObject: Sendable {
                 if column.defaultExpression.contains("lastval(") { object.traits.insert(.readsLastValue) }
                 if column.defaultExpression.contains("connection_id()") { object.traits.insert(.readsConnectionID) }
                 if column.defaultExpression.contains(":=") { object.traits.insert(.assignsVariable) }
+                object.variableNames.formUnion(UserVariableNames(definition: column.defaultExpression))
                 if column.defaultExpression.contains("nextval(") { object.drawingColumns.append(column) }
             }
             if !object.drawingColumns.isEmpty { object.traits.insert(.drawsByDefault) }

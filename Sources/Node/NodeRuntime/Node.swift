@@ -317,6 +317,10 @@ extension Node: SessionHost, SessionDelegate {
         return RetainedEvents(end: file.end) { try cursor.readDumpEvents() }
     }
 
+    func lastPosition(writtenBy serverID: UInt32) -> Position? {
+        roles.current.logHistory?.runs.dropLast().last { $0.serverID == serverID }?.end
+    }
+
     func wasRolledBack(_ position: Position) -> Bool { roles.current.logHistory?.contradicts(position) ?? false }
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
         peers.perform(kill, done: done)

@@ -15,6 +15,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package let loop: EventLoop
     package private(set) var descriptor: Int32
+    /// Whether the socket is open, and has neither unread bytes nor an end that the loop has yet to see.
+    package var isSilent: Bool {
+        var watched: pollfd = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        return isOpen && poll(&watched, 1, 0) == 0
+    }
     private var watchID: WatchID?
     private var handler: (any ChannelHandler)?
     private var watchedEvents: Readiness = []

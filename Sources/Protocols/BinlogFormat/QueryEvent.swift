@@ -3,11 +3,14 @@
 /// Source: https://mariadb.com/kb/en/query_event/
 package struct QueryEvent: Equatable, Sendable {
     private static let databaseLengthOffset = EventHeader.byteCount + 8
+    private static let errorNumberOffset: Int = EventHeader.byteCount + 9
     private static let statusLengthOffset = EventHeader.byteCount + 11
     private static let fixedBytes = EventHeader.byteCount + 13
 
     package let database: String
     package let sql: [UInt8]
+    /// The error with which the statement has failed, or 0.
+    package let errorNumber: UInt16
     /// The bits of the session's `sql_mode`, or 0 if the event has none.
     package private(set) var sqlMode: UInt64 = 0
     /// The ID of a collation of `character_set_client`, or nil if the event has none.
@@ -25,7 +28,13 @@ package struct QueryEvent: Equatable, Sendable {
         let databaseStart: Int = text.lowerBound - 1 - Int(event[Self.databaseLengthOffset])
         database = String(decoding: event[databaseStart..<text.lowerBound - 1], as: UTF8.self)
         sql = Array(event[text])
+        errorNumber = event.littleEndian(at: Self.errorNumberOffset, as: UInt16.self) ?? 0
         readStatusVariables(UnsafeRawBufferPointer(rebasing: event[Self.fixedBytes..<databaseStart]))
+    }
+
+    /// Returns the `CONNECTION_ID()` of the statement's session. A compressed event has it in the same place.
+    package static func threadID(in event: UnsafeRawBufferPointer) -> UInt32? {
+        event.littleEndian(at: EventHeader.byteCount, as: UInt32.self)
     }
 
     /// A variable does not state its length, so the reading ends at the first unknown one. The server writes these

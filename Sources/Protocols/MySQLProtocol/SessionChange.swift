@@ -72,11 +72,13 @@ package struct SessionChange: Sendable, Equatable {
     }
 
     /// `T` or `I` marks an open transaction, `W` a write to a transactional table, and `w` a write to any other.
+    /// `R` marks a read of a transactional table.
     private mutating func recordTransactionState(_ letters: UnsafeRawBufferPointer) {
         var writes: TransactionWrites =
             letters.first == UInt8(ascii: "T") || letters.first == UInt8(ascii: "I") ? [] : .unreported
         if letters.contains(UInt8(ascii: "W")) { writes.insert(.transactional) }
         if letters.contains(UInt8(ascii: "w")) { writes.insert(.nonTransactional) }
+        if writes == .nonTransactional, !letters.contains(UInt8(ascii: "R")) { writes.insert(.lastingOnly) }
         transactionWrites = writes
     }
 

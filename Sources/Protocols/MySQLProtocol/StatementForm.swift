@@ -62,6 +62,24 @@ package final class StatementValues: Sendable, Equatable {
     /// See `PreparedStatement.parsingSettings`.
     package let parsingSettings: ParsingSettings?
 
+    /// MYSQL_TYPE_VARCHAR, VAR_STRING and STRING.
+    private static let stringTypes: Set<UInt8> = [0x0f, 0xfd, 0xfe]
+
+    /// Returns the first value, if the payload shows that it is a string.
+    package func firstString(parameterCount: Int) -> [UInt8]? {
+        guard kind == .one, longData.isEmpty, (1...8).contains(parameterCount) else { return nil }
+        return try? payload.withUnsafeBytes { bytes in
+            var reader: PayloadReader = PayloadReader(bytes)
+            // These are the flags and the number of iterations.
+            _ = (try reader.integer(UInt8.self), try reader.integer(UInt32.self))
+            let isNull: Bool = try reader.integer(UInt8.self) & 1 != 0
+            guard !isNull, try reader.integer(UInt8.self) == 1 else { return nil }
+            let types: [UInt16] = try (0..<parameterCount).map { _ in try reader.integer(UInt16.self) }
+            guard Self.stringTypes.contains(UInt8(truncatingIfNeeded: types[0])) else { return nil }
+            return [UInt8](try reader.lengthEncodedString())
+        }
+    }
+
     package init(
         _ kind: Kind,
         payload: [UInt8],

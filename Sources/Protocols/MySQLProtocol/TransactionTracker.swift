@@ -9,6 +9,8 @@
     package static let nonTransactional: TransactionWrites = TransactionWrites(rawValue: 2)
     /// The server's last report may not cover the latest statements.
     package static let unreported: TransactionWrites = TransactionWrites(rawValue: 4)
+    /// It accompanies `nonTransactional` if the transaction has neither read nor written a transactional table.
+    package static let lastingOnly: TransactionWrites = TransactionWrites(rawValue: 8)
 }
 
 /// Follows a connection's `session_track_transaction_info` reports, which include writes through views, functions and

@@ -22,6 +22,8 @@ package struct Execution {
     /// For execution on the master: whether the client gives up its only named lock, so that it no longer depends on
     /// that lock.
     package internal(set) var releasesLastLock: Bool = false
+    /// For execution on the master: whether the master announces the statement's `DDLMark` before it runs it.
+    var isTracedDDL: Bool = false
     var consistency = ReadConsistency.session
 }
 
@@ -41,7 +43,7 @@ package enum ExecutionOutcome: Equatable {
     /// The connection broke after the statement was sent, so its effect is unknown. A local executor reports this only
     /// for a query.
     case connectionLost
-    /// The connection broke after sending a COMMIT or an autocommit write that has an ID. `lostOtherState`: more than
-    /// the transaction was lost.
-    indirect case commitInDoubt(TransactionID, lostOtherState: Bool, autocommit: LostWrite? = nil)
+    /// The connection broke after sending a COMMIT, an autocommit write or DDL that has a key. `lostOtherState`: more
+    /// than the transaction was lost.
+    indirect case commitInDoubt(CommitKey, lostOtherState: Bool, autocommit: LostWrite? = nil)
 }

@@ -35,7 +35,13 @@ package struct SessionMachine {
         /// Run the statement, then call `executionEnded`.
         indirect case execute(Execution)
         /// Find out after this time whether the transaction committed, then call `commitLookedUp`.
-        case lookUpCommit(TransactionID, afterMs: Int)
+        case lookUpCommit(CommitKey, afterMs: Int)
+        /// Acquire the locks on the master, then call `lockClaimEnded`.
+        case claimLocks(CarriedLocks)
+        /// The claim that `claimLocksWhileIdle` has begun is over.
+        case resumeSession
+        /// The session ends, because another may have had its named locks.
+        case endForLostLocks
         case adjust(SessionState.ConnectionAdjustment)
         case reply(Reply)
     }
@@ -51,7 +57,7 @@ package struct SessionMachine {
     }
 
     private enum Phase {
-        case idle, classifying, backingOff
+        case idle, classifying, backingOff, claimingLocks
         case confirmingLeadership(Statement, lastRequest: UInt64, roleChanges: Int)
         case awaitingPosition(Statement, Position, ReadFallback, roleChanges: Int)
         /// The second statement is the client's, and the first runs in order to complete it.
@@ -91,6 +97,8 @@ package struct SessionMachine {
         var isDivertedRead = false
         /// Whether the master has failed to run that read.
         var mustReadLocally = false
+        /// Whether the request is the node's own, and only claims the session's named locks.
+        var isOnlyClaim: Bool = false
         /// Whether the statement is the first write of a local snapshot, which the master must begin again.
         var movesSnapshot: Bool = false
     }
@@ -118,6 +126,10 @@ package struct SessionMachine {
     /// Whether the current statement may write on this node, so that a change of master would interrupt it.
     package var isWriting: Bool { request.mayWrite }
     package var isFirstAttempt: Bool { request.isFirstAttempt }
+    /// The statement that the local database is running.
+    package var runningStatement: Statement? {
+        if case .executing(let statement, .local) = phase { statement } else { nil }
+    }
 
     // MARK: Events
 
@@ -279,7 +291,7 @@ package struct SessionMachine {
     package mutating func commitLookedUp(_ outcome: TransactionOutcome?, _ context: SessionContext) -> [Action] {
         guard case .resolvingCommit(let statement, let commit) = phase else { return [] }
         switch commit.resolution(outcome, nowMs: context.nowMs, isStopping: context.node.isStopping) {
-        case .askAgain(let delayMs): return [.lookUpCommit(commit.id, afterMs: delayMs)]
+        case .askAgain(let delayMs): return [.lookUpCommit(commit.key, afterMs: delayMs)]
         case .committed(let gtid):
             let position = gtid.map { Position($0) } ?? context.appliedPosition
             state.forwarding.commitRecovered(at: position, lostOtherState: commit.lostOtherState)
@@ -292,13 +304,7 @@ package struct SessionMachine {
                 return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
             }
             guard commit.autocommit?.hasReachedClient == false else { return replyWithError(.commitRolledBack) }
-            // The first attempt may still be on its way. Unless another node has answered, and so fenced its ID, only
-            // sharing that ID keeps both from committing.
-            let isFenced: Bool = state.forwarding.masterLevel != nil
-            request.options = RunOptions(
-                isRepetition: true,
-                outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : commit.id
-            )
+            request.options = repetitionOptions(of: commit, context)
             return context.nowMs < commit.deadlineMs ? retryStatement(context) : replyWithError(.commitRolledBack)
         case .unknown:
             state.recordForwardingLoss(.connectionLost, statement.classification)
@@ -306,14 +312,56 @@ package struct SessionMachine {
         }
     }
 
+    private func repetitionOptions(of commit: LostCommit, _ context: SessionContext) -> RunOptions {
+        guard case .id(let id) = commit.key else { return RunOptions() }
+        // The first attempt may still be on its way. Unless another node has answered, and so fenced its ID, only
+        // sharing that ID keeps both from committing.
+        let isFenced: Bool = state.forwarding.masterLevel != nil
+        return RunOptions(isRepetition: true, outcomeID: isFenced ? .makeAutomatic(unixTimeMs: context.unixTimeMs) : id)
+    }
+
     private mutating func replyToRecoveredCommit(_ commit: LostCommit, at position: Position, _ context: SessionContext)
         -> [Action]
     {
-        guard let write = commit.autocommit else { return replyWithOK(at: position) }
+        guard let write = commit.autocommit, case .id = commit.key else { return replyWithOK(at: position) }
         guard var result = write.result else { return replyWithError(.committedWithoutResult) }
         result.position = position
+        if let variables = write.variables { state.forwarding.variablesRecovered(variables) }
         state.recordRecoveredWrite(result, role: context.node.role)
         return reply(.ok(result))
+    }
+
+    /// Claims an idle session's carried locks. It ends with `Action.resumeSession` or `Action.endForLostLocks`.
+    package mutating func claimLocksWhileIdle(_ context: SessionContext) -> [Action] {
+        guard case .idle = phase else { return [] }
+        beginRequest([], .text, number: 0, RunOptions(), receivedAtMs: context.nowMs, context.node)
+        request.isOnlyClaim = true
+        return attemptStatement(context)
+    }
+
+    private mutating func attemptIdleClaim(_ context: SessionContext) -> [Action] {
+        var connection: LocalConnection = context.connection
+        let carried: [SessionState.ConnectionAdjustment] = state.adoptCarriedVariables(&connection)
+        let change = state.adaptToNodeChanges(context.node, &connection, before: Classification())
+        guard let locks = state.carriedLocks, change.error == nil, !state.hasLostState else {
+            return [.endForLostLocks]
+        }
+        phase = .claimingLocks
+        return (carried + change.adjustments).map(Action.adjust) + [.claimLocks(locks)]
+    }
+
+    package mutating func lockClaimEnded(_ result: LockClaimResult, _ context: SessionContext) -> [Action] {
+        guard case .claimingLocks = phase else { return [] }
+        switch result {
+        case .refused: return [.endForLostLocks]
+        case .noMaster: return backOff(context) ?? [.endForLostLocks]
+        case .accepted:
+            state.locksClaimed()
+            guard request.isOnlyClaim else { return retryStatement(context) }
+            phase = .idle
+            request = Request()
+            return [.resumeSession]
+        }
     }
 
     /// Records a KILL of the request. If the request has not run yet, it never will.
@@ -324,7 +372,8 @@ package struct SessionMachine {
     package mutating func positionWaitInterrupted() -> [Action] {
         switch phase {
         case .awaitingPosition, .awaitingGTID: replyWithError(.interrupted)
-        case .idle, .classifying, .backingOff, .confirmingLeadership, .checkingStaleness, .explainingUnavailability,
+        case .idle, .classifying, .backingOff, .claimingLocks, .confirmingLeadership, .checkingStaleness,
+            .explainingUnavailability,
             .checkingSyntax, .executing, .evaluating, .resolvingCommit, .closed:
             []
         }
@@ -395,6 +444,7 @@ package struct SessionMachine {
     // MARK: Admission
 
     private mutating func attemptStatement(_ context: SessionContext) -> [Action] {
+        if request.isOnlyClaim { return attemptIdleClaim(context) }
         if case .fetch(let cursor) = request.form { return fetchFromCursor(cursor, context) }
         if let refusal = context.node.dataRefusal { return replyWithError(refusal) }
         if case .fieldList = request.form {
@@ -447,6 +497,10 @@ package struct SessionMachine {
     }
 
     private mutating func admitStatement(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
+        if let locks = state.carriedLocks {
+            phase = .claimingLocks
+            return [.claimLocks(locks)]
+        }
         if let actions = dropTemporaryTables(verdict, context) { return actions }
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
@@ -881,9 +935,10 @@ package struct SessionMachine {
                 request.options.isRepetition = true
             }
             if let wait = backOff(context) { return wait }
-        case .commitInDoubt(let id, let lostOtherState, let write):
+        case .commitInDoubt(let key, let lostOtherState, let write):
             let commit = LostCommit(
-                id: id,
+                key: key,
+                lostAtMs: context.nowMs,
                 lostOtherState: lostOtherState,
                 deadlineMs: request.options.outcomeID == nil
                     ? context.nowMs + context.node.masterWaitMs : request.masterWaitDeadlineMs,
@@ -892,7 +947,7 @@ package struct SessionMachine {
             )
             request.masterWaitDeadlineMs = commit.deadlineMs
             phase = .resolvingCommit(statement, commit)
-            return [.lookUpCommit(id, afterMs: 0)]
+            return [.lookUpCommit(key, afterMs: 0)]
         case .succeeded, .failed(.database?):
             state.recordDiagnostics(
                 of: statement,

@@ -33,6 +33,7 @@ package final class Statement: Sendable {
         ]
         let facts: SessionFacts = [
             .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID,
+            .readsUserVariable, .assignsUserVariable,
         ]
         return classification.rowChange != nil && form.executesStatement && classification.classes.isSubset(of: classes)
             && classification.sessionFacts.isSubset(of: facts)
@@ -58,6 +59,19 @@ package final class Statement: Sendable {
         // A subquery could reach a function through a view.
         return (kind.changesSettings || onlyChangesDatabase)
             && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
+    }
+
+    /// Whether the statement is a SET of user variables, and perhaps of settings, that reads no table.
+    var onlyAssignsVariables: Bool {
+        let facts: SessionFacts = [
+            .setsUserVariable, .readsUserVariable, .assignsUserVariable, .setsSessionVariable, .setsCharset,
+            .setsSQLMode,
+        ]
+        let kind: Classification = classification
+        guard kind.sessionFacts.contains(.setsUserVariable), kind.sessionFacts.isSubset(of: facts),
+            kind.classes == StatementClasses(.session)
+        else { return false }
+        return SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
     }
 
     /// Whether the statement may call a stored procedure or function. The gate does not look for function calls in a

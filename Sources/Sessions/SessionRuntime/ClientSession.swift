@@ -45,7 +45,9 @@ package final class ClientSession: IterationEndWork {
     private var mayHaveMoreRequests: Bool = true
     private var waitTimeoutTimer: TimerID?
     private var isKilled: Bool = false
-    private var variableCarrier: UserVariableCarrier?
+    private lazy var drain: SessionDrain = SessionDrain(scope, statementDriver) { [weak self] in
+        if let self { slaveReplies?.send(.carriedVariables(makeReport())) }
+    }
 
     init(
         _ environment: SessionEnvironment,
@@ -258,6 +260,7 @@ package final class ClientSession: IterationEndWork {
         if case .interruption? = request { interrupt() }
         if case .moreStatements? = request { scope.connectionHold.statementWillBeFollowed() }
         if case .kill? = request { isKilled = true }
+        if case .permitDDL? = request { scope.ddlPermit.takeWaiter()?() }
         if case .keepAlive? = request, isIdle { statementDriver.keepAlive() }
         if case .authResponse(let response)? = request { gatewayHandshake?.responseReceived(response, sequence: 0) }
         return ClientRequest(request)
@@ -381,6 +384,7 @@ package final class ClientSession: IterationEndWork {
                 return answer(ReplyError(.badRequest, "this session's ID is not the sender's"))
             }
             scope.forwardedIdentity = forwarded
+            scope.state.ownerIdentified(level: forwarded.level)
             scope.state.portChosen(isMasterPort: forwarded.isBoundToMaster || gateway != nil)
             scope.localState.insertIDReported(forwarded.lastInsertID)
             if forwarded.mayHaveLostSequenceValues {
@@ -391,26 +395,19 @@ package final class ClientSession: IterationEndWork {
         case .runOptions(let options):
             setNextOptions(options)
             unansweredRequestCount = 0
+        case .traceDDL:
+            scope.ddlPermit.require()
+            unansweredRequestCount = 0
         case .database(let name):
             guard scope.state.isForwarded else {
                 return answer(ReplyError(.badRequest, "only another node may send this request"))
             }
             scope.localState.databaseChanged(to: name)
             answer([])
-        case .checkNames(let names):
-            guard scope.state.isForwarded, identity.maySendRequests else {
-                return answer(ReplyError(.badRequest, "only another node may send this request"))
+        case .checkNames, .claim, .locks, .ddlOutcome:
+            statementDriver.questions.answer(request) { [self] result in
+                if client != nil { answer(result.failure, or: (try? result.get()) ?? []) }
             }
-            statementDriver.mayReachNonTransactionalTable(names) { [self] mayLast in
-                guard client != nil else { return }
-                guard let mayLast else {
-                    return answer(ReplyError(.notMaster, "this node cannot read the master's tables now"))
-                }
-                answer(mayLast ? [] : ForwardingStep.noLastingWritesReply)
-            }
-        case .claim(let term):
-            let isAccepted: Bool = environment.sharedState.gracePeriod.acceptsClaim(from: term)
-            answer(isAccepted ? nil : ReplyError(.notRepeatable, "another session may have had its locks"), or: [])
         case .resetConnection:
             guard identity.maySendRequests else { return answer(.authRequired) }
             statementDriver.resetConnection { [self] in
@@ -501,13 +498,35 @@ package final class ClientSession: IterationEndWork {
     func masterChanged() {
         statementDriver.localExecutor.connection.endWaitIfNoLongerMaster()
         statementDriver.forwardingExecutor?.masterChanged()
-        if unansweredRequestCount == 0, statementDriver.replayer.replayIfLost() { unansweredRequestCount = 1 }
+        if holdsNamedLocks, environment.role == .slave { handOverNamedLocks() }
         closeIfNamedLocksLost()
+        recoverIfIdle()
     }
 
-    /// Begins the replay of a transaction that has locks on a former master. Returns whether it is still under way.
+    private func recoverIfIdle() {
+        guard unansweredRequestCount == 0, client != nil else { return }
+        if statementDriver.replayer.replayIfLost() {
+            unansweredRequestCount = 1
+        } else if scope.state.carriedLocks != nil {
+            unansweredRequestCount = 1
+            statementDriver.claimLocksWhileIdle()
+        }
+    }
+
+    private func handOverNamedLocks() {
+        statementDriver.leaveDirectPath()
+        let carrier: LockCarrier = statementDriver.lockCarrier
+        guard let locks = carrier.locksAtStepDown() else { return }
+        guard let slaveReplies else { return statementDriver.adopt(locks) }
+        slaveReplies.send(.carriedLocks(locks, hasBegunRequest: carrier.runningStatement != nil))
+        client?.closeWhenSent()
+        connectionEnded()
+    }
+
+    /// Begins to claim the locks that the session has had on a former master. Returns whether that is still under way.
     func continueClaim() -> Bool {
-        guard statementDriver.replayer.hasUnsettledClaim else { return false }
+        if statementDriver.forwardingExecutor?.awaitsCarriedLocks == true { return true }
+        guard statementDriver.replayer.hasUnsettledClaim || scope.state.carriedLocks != nil else { return false }
         if unansweredRequestCount == 0 { masterChanged() }
         return unansweredRequestCount > 0 && client != nil
     }
@@ -530,58 +549,10 @@ package final class ClientSession: IterationEndWork {
 
     func preserveSQLMode(sqlMode: String) { scope.state.defaultSQLModeChanged(from: sqlMode) }
 
-    /// Returns the work that a switchover would break off, or nil if there is none.
-    ///
-    /// A transaction that has only read and has been idle for `idleMs` is ended first, because the client can begin it
-    /// again.
-    ///
-    /// - Parameter holdsReplayable: whether a transaction that can be replayed stops here, and no longer counts.
-    func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
-        statementDriver.leaveDirectPath()
-        let connection = statementDriver.localExecutor.connection
-        let isReplayable = statementDriver.replayer.canSurviveSwitchover && !statementDriver.delaysSwitchover
-        if carriesVariables(graceMs: idleMs) {
-            return ActiveWork(report.activity, isReplayable: true)
-        }
-        if holdsReplayable, isReplayable {
-            scope.state.holdForSwitchover()
-            return nil
-        }
-        // The statement that was running when the session was held has left a transaction, which the session must be
-        // able to end.
-        if scope.localState.inTransaction { scope.state.releaseSwitchoverHold() }
-        let isWriting: Bool = scope.machine.isWriting || statementDriver.delaysSwitchover
-        var isActive: Bool {
-            isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true
-        }
-        if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
-            !scope.localState.mayHaveRoutineState
-        {
-            connection.owned?.discard()
-        }
-        guard isActive || holdsNamedLocks else { return nil }
-        let work = ActiveWork(report.activity, isReplayable: isReplayable)
-        // The holder of a named lock gets that time to release it, and is then disconnected before the new master can
-        // grant it again.
-        guard let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs else { return work }
-        scope.state.endLockGrace()
-        guard holdsNamedLocks, !isActive || isIdle && scope.localState.transactionWrites.isEmpty else { return work }
-        // While other work may still fail the switchover, the client keeps its lock.
-        if holdsReplayable { namedLocksLost() }
-        return ActiveWork(work.activity, isReplayable: true, isOnlyLock: true)
-    }
-
-    /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in
-    /// progress.
-    private func carriesVariables(graceMs: Int) -> Bool {
-        guard scope.state.needsVariablesCarried, !statementDriver.delaysSwitchover else { return false }
-        let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
-        variableCarrier = carrier
-        let beganAtMs: Int = environment.switchoverBeganAtMs ?? 0
-        let isInGrace: Bool = EventLoop.nowMs() - beganAtMs < graceMs
-        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in
-            if let self { slaveReplies?.send(.carriedVariables(makeReport())) }
-        }
+    /// See `SessionDrain`.
+    func activeWork(endingReaderAfterMs graceMs: Int, holdsReplayable: Bool) -> ActiveWork? {
+        let idleMs: Int? = isIdle ? EventLoop.nowMs() - lastActiveAtMs : nil
+        return drain.activeWork(idleMs: idleMs, graceMs: graceMs, holdsMovable: holdsReplayable)
     }
 
     /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's
@@ -697,6 +668,7 @@ extension ClientSession: StatementPipeline {
 
     func requestAnswered() {
         scope.replies.statementEnded(scope, isAnswered: true)
+        scope.ddlPermit.requestEnded()
         slaveReplies?.send(.sessionState(makeReport()))
         if scope.isReplaying {
             scope.isReplaying = false
@@ -739,6 +711,8 @@ extension ClientSession: StatementPipeline {
     }
 
     func transactionEndedWhileIdle() { if isIdle { disconnect(with: .localStateLost) } }
+
+    func locksCarried() { recoverIfIdle() }
 
     func namedLocksLost() {
         guard client != nil else { return }

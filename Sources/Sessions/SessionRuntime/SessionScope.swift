@@ -32,6 +32,8 @@ final class SessionScope {
     var gateway: AdmittedGateway?
     /// Whether the client's connection is closed after the current reply.
     var endsAfterReply: Bool = false
+    /// On the master: the state of DDL that runs only once the forwarding node has its mark.
+    var ddlPermit: DDLPermit = DDLPermit()
     /// Nil except on a gateway.
     var gatewayLogin: GatewayLogin?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.
@@ -88,8 +90,10 @@ final class SessionScope {
 
     /// The holders of locks leave a master as soon as it may have a successor, and claim them there. A statement that
     /// ends here may therefore have got such a lock.
-    func mayHaveLockOfFormerHolder(_ connection: MariaDBConnection) -> Bool {
-        guard connection.inTransaction, environment.conditions.replaysTransactions else { return false }
+    func mayHaveLockOfFormerHolder(_ connection: MariaDBConnection, takesNamedLock: Bool = false) -> Bool {
+        guard connection.inTransaction || takesNamedLock, environment.conditions.replaysTransactions else {
+            return false
+        }
         return environment.lacksLease || environment.role == .slave && hasRoleChanged
     }
 

@@ -25,6 +25,8 @@ protocol StatementPipeline: AnyObject {
     func replayEnded()
     /// Somebody has ended the database connection of a forwarded session's transaction.
     func transactionEndedWhileIdle()
+    /// The session has named locks to claim, unless a request that is running does so.
+    func locksCarried()
     /// The session's named locks are gone, and another client may take them.
     func namedLocksLost()
     func close()
@@ -60,6 +62,8 @@ final class StatementDriver: IterationEndWork {
         localExecutor.pipelinedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
     }
 
+    var questions: MasterQuestions { MasterQuestions(scope: scope, driver: self) }
+    var lockCarrier: LockCarrier { LockCarrier(scope: scope, driver: self) }
     private var environment: SessionEnvironment { scope.environment }
     private var gate: SessionGate { SessionGate(scope: scope, connection: localExecutor.connection) }
 
@@ -96,13 +100,24 @@ final class StatementDriver: IterationEndWork {
         }
     }
 
-    private func ensureForwardingExecutor() -> ForwardingExecutor {
+    func ensureForwardingExecutor() -> ForwardingExecutor {
         if let forwardingExecutor { return forwardingExecutor }
         let new = ForwardingExecutor(scope) { [weak self] in self?.pipeline?.namedLocksLost() }
         new.onLostWhileIdle = { [weak self] in self?.replayer.connectionLost(isDeliberate: $0) }
+        new.onLocksCarried = { [weak self] locks in
+            if let locks { self?.adopt(locks) } else { self?.pipeline?.locksCarried() }
+        }
         forwardingExecutor = new
         return new
     }
+
+    func adopt(_ locks: CarriedLocks) {
+        scope.state.locksCarried(locks)
+        replayer.locksCarried()
+    }
+
+    /// It ends with `StatementPipeline.replayEnded`, or with the session.
+    func claimLocksWhileIdle() { perform(scope.machine.claimLocksWhileIdle(context)) }
 
     /// A transaction that was ended on a living master has lost its locks, and must not return with a later one.
     private func localConnectionLost() {
@@ -242,8 +257,18 @@ final class StatementDriver: IterationEndWork {
                 perform(scope.machine.syntaxChecked(serverError: $0, $1, context))
             }
         case .execute(let execution): execute(execution)
-        case .lookUpCommit(let id, let delayMs):
-            let lookUp = { [self] in lookUpCommit(id) { [self] in perform(scope.machine.commitLookedUp($0, context)) } }
+        case .claimLocks(let locks):
+            lockCarrier.claim(locks) { [self] in
+                perform(scope.machine.lockClaimEnded($0, context))
+            }
+        case .resumeSession: pipeline?.replayEnded()
+        case .endForLostLocks: pipeline?.namedLocksLost()
+        case .lookUpCommit(let key, let delayMs):
+            let lookUp = { [self] in
+                questions.lookUpCommit(key) { [self] in
+                    perform(scope.machine.commitLookedUp($0, context))
+                }
+            }
             if delayMs == 0 { lookUp() } else { environment.loop.after(milliseconds: delayMs, lookUp) }
         case .adjust(.closeMasterConnection): forwardingExecutor?.close()
         case .adjust(.suspendLocalConnection): localExecutor.connection.suspend()
@@ -419,56 +444,6 @@ final class StatementDriver: IterationEndWork {
     }
 
     // MARK: Transaction outcomes
-
-    /// Calls `done` with the transaction's outcome, or with nil if no node can report it now.
-    private func lookUpCommit(_ id: TransactionID, done: @escaping (TransactionOutcome?) -> Void) {
-        guard pipeline != nil else { return }
-        let lookup = OutcomeLookup(environment)
-        scope.isReplaying = true
-        guard environment.role == .slave else { return lookup.findOnMaster(id) { done(try? $0.get()) } }
-        if environment.conditions.isGateway {
-            return ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: false)) {
-                if case .succeeded(_, let fields) = $0 { done(TransactionOutcome(fields)) } else { done(nil) }
-            }
-        }
-        // A commit counts only once it is applied here, so that the session's next read sees it.
-        lookup.findLocally(id) { [self] result in
-            guard pipeline != nil else { return }
-            if case .success(.committed(let gtid)?) = result { return done(.committed(gtid)) }
-            ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: false)) {
-                done($0 == .succeeded(fields: TransactionOutcome.notCommitted.replyFields) ? .notCommitted : nil)
-            }
-        }
-    }
-
-    /// Calls `done` with the master's answer, or with nil if no master can give one now.
-    func mayReachNonTransactionalTable(_ names: Set<String>, done: @escaping (Bool?) -> Void) {
-        guard environment.role == .master else {
-            guard !scope.state.isForwarded else { return done(nil) }
-            return ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
-                if case .succeeded(_, let fields) = $0 {
-                    done(fields != ForwardingStep.noLastingWritesReply)
-                } else {
-                    done(nil)
-                }
-            }
-        }
-        guard environment.conditions.notReadyError == nil else { return done(nil) }
-        environment.check(Mentions(inAnyDatabase: names), reaches: .nonTransactional, done: done)
-    }
-
-    /// Calls `done` with whether the master accepts that the replayed transaction has held its locks since that term.
-    func claimLocks(from term: MasterTerm, done: @escaping (Bool) -> Void) {
-        guard environment.role == .slave else {
-            return done(environment.sharedState.gracePeriod.acceptsClaim(from: term))
-        }
-        guard let level = scope.state.forwarding.masterLevel, let forwardingExecutor else { return done(false) }
-        // A master of release 0.4.0 has no grace period.
-        guard level >= .splitRequests else { return done(true) }
-        forwardingExecutor.sendStatelessRequest(.claim(term)) {
-            if case .succeeded = $0 { done(true) } else { done(false) }
-        }
-    }
 
     /// Forwards `.outcome`, and answers it with an error if the master cannot.
     func askMasterForOutcome(of id: TransactionID) {

@@ -62,28 +62,32 @@ package final class SharedSchema: Sendable {
         done: @escaping (Bool?) -> Void
     ) {
         guard !traits.isDisjoint(with: trait.union(.stale)) else { return done(false) }
-        awaitTraits(reachedBy: text(), along: path, millisecondsMax: Self.waitMsMax, on: loop) {
-            done($0?.contains(trait))
+        awaitReach(of: text(), along: path, millisecondsMax: Self.waitMsMax, on: loop) {
+            done($0?.traits.contains(trait))
         }
     }
 
     /// Returns the traits of the objects that the text reaches, or nil if one of them must be read first.
     package func traits(reachedBy text: Mentions, along path: SchemaIndex.Path) -> SchemaTraits? {
+        completeReach(of: text, along: path)?.traits
+    }
+
+    private func completeReach(of text: Mentions, along path: SchemaIndex.Path) -> SchemaIndex.Reach? {
         let reach: SchemaIndex.Reach? = state.withLock { $0.isBehindLog ? nil : $0.index.reach(of: text, along: path) }
-        return reach.flatMap { $0.isComplete ? $0.traits : nil }
+        return reach?.isComplete == true ? reach : nil
     }
 
     /// Calls `done` with nil if the objects cannot be read in time.
-    package func awaitTraits(
-        reachedBy text: Mentions,
+    package func awaitReach(
+        of text: Mentions,
         along path: SchemaIndex.Path,
         millisecondsMax: Int,
         on loop: EventLoop,
-        done: @escaping (SchemaTraits?) -> Void
+        done: @escaping (SchemaIndex.Reach?) -> Void
     ) {
         let deadlineMs: Int = EventLoop.nowMs() + millisecondsMax
         func attempt() {
-            if let found = traits(reachedBy: text, along: path) { return done(found) }
+            if let found = completeReach(of: text, along: path) { return done(found) }
             guard !state.withLock(\.hasFailed), EventLoop.nowMs() < deadlineMs else { return done(nil) }
             requestReading()
             loop.after(milliseconds: Self.pollMs) { attempt() }

@@ -58,6 +58,8 @@ package final class MariaDBConnection: ChannelHandler {
     /// True until either side closes the connection.
     package var isOpen: Bool { channel.isOpen }
     package var isIdle: Bool { isOpen && inFlightCount == 0 }
+    /// Whether the server has neither closed the socket by now, nor sent anything that is unread.
+    package var isSilent: Bool { channel.isSilent }
     /// The number of requests that the server has not answered yet.
     package var inFlightCount: Int { requests.count }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }

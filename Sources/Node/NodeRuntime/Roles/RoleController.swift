@@ -298,8 +298,15 @@ extension RoleController: ElectionDelegate {
         node.clients.broadcast { $0.masterChanged() }
         // Publish now, so that sessions know the reason before their database connections break. The usual publication
         // at the end of this event loop iteration could be delayed by syncing the new epoch to disk.
+        guard position != nil else {
+            node.clients.publishNow()
+            return database.fence(keepingServerAt: nil)
+        }
+        // The sessions hand over their named locks, which they can vouch for only while their connections last.
+        node.clients.whenAllLoopsHaveCaughtUp { [self] in
+            if !context.isStopping, roles.isFencingDatabase { database.fence(keepingServerAt: position) }
+        }
         node.clients.publishNow()
-        database.fence(keepingServerAt: position)
     }
 }
 

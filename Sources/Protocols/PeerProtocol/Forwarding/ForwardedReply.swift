@@ -11,7 +11,7 @@ package enum ForwardedReply {
     enum Kind: UInt8 {
         case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress,
             announcedResult
-        case carriedVariables, rows, authChallenge, sessionBegan
+        case carriedVariables, rows, authChallenge, sessionBegan, announcedVariables, announcedDDL, carriedLocks
     }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
@@ -30,6 +30,11 @@ package enum ForwardedReply {
     case ended(ResultEnd)
     /// The result that an autocommit write with `RunOptions.outcomeID` has if its commit succeeds.
     case announcedResult(ResultEnd)
+    /// The user variables that such a write has assigned. It precedes `announcedResult`.
+    case announcedVariables(SessionSetting)
+    indirect case announcedDDL(DDLMark)
+    /// The master has stepped down while the session held these locks. No part follows.
+    indirect case carriedLocks(CarriedLocks, hasBegunRequest: Bool)
     case failed(ReplyError)
     case done([ReplyField])
     /// The state that now pins the session on the master, and its lexical mode there.
@@ -58,6 +63,11 @@ package enum ForwardedReply {
             case .prepared: self = .prepared(try PreparedStatement(&reader))
             case .ended: self = .ended(try ResultEnd(&reader))
             case .announcedResult: self = .announcedResult(try ResultEnd(&reader))
+            case .announcedVariables: self = .announcedVariables(try SessionSetting(&reader))
+            case .announcedDDL: self = .announcedDDL(try DDLMark(&reader))
+            case .carriedLocks:
+                let hasBegunRequest: Bool = try reader.integer(UInt8.self) != 0
+                self = .carriedLocks(try CarriedLocks(&reader), hasBegunRequest: hasBegunRequest)
             case .failed:
                 guard let error = try ReplyError(&reader) else { return nil }
                 self = .failed(error)
@@ -88,6 +98,9 @@ package enum ForwardedReply {
         case .wantsFile(let bytes), .progress(let bytes), .authChallenge(let bytes): frame += bytes
         case .ended(let end), .announcedResult(let end): end.encode(into: &frame)
         case .sessionBegan(let term): if let term { frame.append(littleEndian: term.rawValue) }
+        case .announcedVariables(let setting): frame += setting.forwardingBytes
+        case .announcedDDL(let mark): frame += mark.forwardingBytes
+        case .carriedLocks(let locks, let hasBegunRequest): frame += [hasBegunRequest ? 1 : 0] + locks.forwardingBytes
         case .failed(let error): frame += error.forwardingBytes
         case .done(let fields): frame += fields.flatMap(\.forwardingBytes)
         case .sessionState(let report), .carriedVariables(let report): report.encode(into: &frame)
@@ -107,6 +120,9 @@ package enum ForwardedReply {
         case .sessionBegan: .sessionBegan
         case .ended: .ended
         case .announcedResult: .announcedResult
+        case .announcedVariables: .announcedVariables
+        case .announcedDDL: .announcedDDL
+        case .carriedLocks: .carriedLocks
         case .failed: .failed
         case .done: .done
         case .sessionState: .sessionState
@@ -319,10 +335,7 @@ extension MasterSessionReport {
             unixTimeMicroseconds: try reader.integer(UInt64.self),
             randomSeed: try reader.integer(UInt64.self)
         )
-        for _ in 0..<(try reader.integer(UInt8.self)) {
-            let variables = try reader.lengthEncodedText().split(separator: ",").map(String.init)
-            details.settings.append(SessionSetting(Set(variables), [UInt8](try reader.lengthEncodedString())))
-        }
+        for _ in 0..<(try reader.integer(UInt8.self)) { details.settings.append(try SessionSetting(&reader)) }
         if !reader.unreadBytes.isEmpty { details.writes = TransactionWrites(rawValue: try reader.integer(UInt8.self)) }
         if !reader.unreadBytes.isEmpty {
             let name: [UInt8] = [UInt8](try reader.lengthEncodedString())
@@ -343,10 +356,7 @@ extension MasterSessionReport {
         bytes.append(littleEndian: details.values.unixTimeMicroseconds)
         bytes.append(littleEndian: details.values.randomSeed)
         bytes.append(UInt8(details.settings.count))
-        for setting in details.settings {
-            bytes.append(lengthEncoded: Array(setting.variables.sorted().joined(separator: ",").utf8))
-            bytes.append(lengthEncoded: setting.sql)
-        }
+        for setting in details.settings { bytes += setting.forwardingBytes }
         guard let writes = details.writes else { return }
         bytes.append(writes.rawValue)
         guard let effects = details.partialEffects else { return }

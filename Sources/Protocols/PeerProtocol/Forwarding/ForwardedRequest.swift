@@ -48,13 +48,19 @@ package enum ForwardedRequest: Equatable, Sendable {
     case reset
     /// Asks whether the replayed transaction has got the locks that it had in this term back within the grace period.
     case claim(MasterTerm)
+    /// Acquires the session's named locks again, and claims them.
+    case locks(CarriedLocks)
+    /// The master answers the next statement with `announcedDDL`, and runs it only after `permitDDL`. Neither has a
+    /// reply.
+    case traceDDL, permitDDL
+    case ddlOutcome(DDLMark)
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption,
             commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession,
             beginSession
-        case keepAlive, kill, moreStatements, reset, claim
+        case keepAlive, kill, moreStatements, reset, claim, locks, traceDDL, permitDDL, ddlOutcome
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being
@@ -104,6 +110,10 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: .kill
         case .moreStatements: .moreStatements
         case .reset: .reset
+        case .locks: .locks(try CarriedLocks(&reader))
+        case .traceDDL: .traceDDL
+        case .permitDDL: .permitDDL
+        case .ddlOutcome: .ddlOutcome(try DDLMark(&reader))
         case .claim: .claim(MasterTerm(rawValue: try reader.integer(UInt64.self)))
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames:
@@ -207,6 +217,14 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: begin(.kill)
         case .moreStatements: begin(.moreStatements)
         case .reset: begin(.reset)
+        case .locks(let locks):
+            begin(.locks)
+            frame += locks.forwardingBytes
+        case .traceDDL: begin(.traceDDL)
+        case .permitDDL: begin(.permitDDL)
+        case .ddlOutcome(let mark):
+            begin(.ddlOutcome)
+            frame += mark.forwardingBytes
         case .claim(let term):
             begin(.claim)
             frame.append(littleEndian: term.rawValue)

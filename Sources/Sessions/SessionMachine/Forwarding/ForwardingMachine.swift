@@ -13,6 +13,9 @@ package struct ForwardingMachine {
         case send(ForwardingStep)
         /// Send these ahead of the statement that follows. They have no reply.
         indirect case sendOptions(RunOptions)
+        /// Tell the master to announce the statement that follows, and to run it only after `.permitDDL`.
+        case traceDDL
+        case permitDDL
         /// Ask the master to kill the running statement.
         case sendInterrupt
         case disconnect
@@ -77,6 +80,9 @@ package struct ForwardingMachine {
         var endsWithLogin: Bool = false
         var commitID: TransactionID?
         var options = RunOptions()
+        /// Whether the statement is DDL that the master runs only after this node has its mark.
+        var isTracedDDL: Bool = false
+        var ddlMark: DDLMark?
         var isInterrupted = false
         /// Nil unless the request is the login of a gateway's client. It receives the master's reply.
         var loginFields: [ReplyField]?
@@ -97,9 +103,9 @@ package struct ForwardingMachine {
 
         /// The master lost its database during a commit whose outcome can be looked up.
         var isCommitInDoubt: Bool {
-            let hasID: Bool = commitID != nil || options.outcomeID != nil
-            return hasID && !options.isRepetition && error?.code == .node(.connectionLost)
+            commitKey != nil && !options.isRepetition && error?.code == .node(.connectionLost)
         }
+        var commitKey: CommitKey? { (commitID ?? options.outcomeID).map { .id($0) } ?? ddlMark.map { .ddl($0) } }
 
         /// The master has not run the step, because its database is down. It will restart that, or give way to another
         /// master.
@@ -121,6 +127,7 @@ package struct ForwardingMachine {
     private var exchange: Exchange = Exchange(steps: [])
     /// The result of the exchange's autocommit write, which the master announces before it commits.
     private var announcedResult: ResultEnd?
+    private var announcedVariables: SessionSetting?
     package private(set) var isIdle: Bool = true
     /// The session state that was lost with a connection, until `SessionState` records the loss.
     private var unrecordedLostPins: PinReasons = []
@@ -149,7 +156,8 @@ package struct ForwardingMachine {
     package func mayRepeatStatement(isRecorded: Bool) -> Bool {
         guard !exchange.hasRelayedReply, isRequestInFlight, case .statement(let statement)? = exchange.steps.first
         else { return false }
-        return exchange.options.outcomeID != nil || isRecorded && !statement.classification.mayCommitTransaction
+        return exchange.options.outcomeID != nil || exchange.isIdempotent
+            || isRecorded && !statement.classification.mayCommitTransaction
     }
 
     // MARK: Requests
@@ -168,6 +176,7 @@ package struct ForwardingMachine {
             options: execution.options
         )
         new.endsWithLogin = client.isOnGateway
+        new.isTracedDDL = execution.isTracedDDL
         replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
         if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition
         {
@@ -185,6 +194,13 @@ package struct ForwardingMachine {
         // A replay follows if the transaction did not commit.
         if case .outcome(_, isForClient: false) = step { new.options.pinnedValues = PinnedValues() }
         return beginExchange(new)
+    }
+
+    /// The locks need the database connection that the session's options choose.
+    package mutating func claim(_ locks: CarriedLocks, for client: ClientSettings) -> [Action] {
+        let options: [ForwardingStep] = replayProgress.missingOptions(client).map { [$0] } ?? []
+        let opening: [ForwardingStep] = replayProgress.openingSteps(hasAccount: client.hasAccount)
+        return beginExchange(Exchange(steps: opening + options + [.locks(locks)]))
     }
 
     /// Opens the session's connection in order to check its login. It succeeds with the fields of the master's reply.
@@ -228,9 +244,16 @@ package struct ForwardingMachine {
             exchange.sentAheadCount -= 1
             return []
         }
-        let actions: [Action] =
+        if case .locks = step, !masterSplitsRequests { return finishExchange(.stateLost) }
+        if case .ddlOutcome = step, !masterSplitsRequests {
+            return finishExchange(.succeeded(fields: TransactionOutcome.untraceable.replyFields))
+        }
+        var actions: [Action] =
             step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
         if case .greeting = step { return actions }
+        if exchange.isTracedDDL, step.isReplyRelayed {
+            if masterSplitsRequests { actions.insert(.traceDDL, at: 0) } else { exchange.isTracedDDL = false }
+        }
         guard !exchange.options.isEmpty else { return actions }
         guard case .statement = step else { return announcement + actions }
         return [.sendOptions(exchange.options)] + actions
@@ -258,6 +281,7 @@ package struct ForwardingMachine {
     private mutating func dropExchange() {
         exchange = Exchange(steps: [])
         announcedResult = nil
+        announcedVariables = nil
         isIdle = true
     }
 
@@ -303,6 +327,26 @@ package struct ForwardingMachine {
     }
 
     package mutating func resultAnnounced(_ result: ResultEnd) { if !isIdle { announcedResult = result } }
+    package mutating func variablesAnnounced(_ setting: SessionSetting) { if !isIdle { announcedVariables = setting } }
+
+    package mutating func ddlAnnounced(_ mark: DDLMark) -> [Action] {
+        exchange.ddlMark = mark
+        return [.permitDDL]
+    }
+
+    /// The write whose reply was lost has assigned these values.
+    mutating func variablesRecovered(_ setting: SessionSetting) {
+        record([setting], in: nil)
+        hasCarriedVariables = true
+    }
+
+    /// The end of the connection no longer takes the session's named locks.
+    mutating func locksCarried() { session.pins.remove(.advisoryLocks) }
+
+    /// Handles the end of a connection whose master has said that it has not begun the request, if there is one.
+    package mutating func masterSteppedDown() -> [Action] {
+        abandonConnection(reason: "the node there is no longer master")
+    }
 
     /// Before a switchover, the master has turned the session's user variables into settings. No request causes this
     /// report.
@@ -378,9 +422,7 @@ package struct ForwardingMachine {
         if case .login = step, case .fields(let fields) = end, exchange.loginFields != nil {
             exchange.loginFields = fields
         }
-        if case .outcome = step { return finishExchange(Self.outcome(end)) }
-        if case .checkNames = step { return finishExchange(Self.outcome(end)) }
-        if case .claim = step { return finishExchange(Self.outcome(end)) }
+        if step.isQuestion { return finishExchange(Self.outcome(end)) }
         if case .beginSnapshot(let position) = step, case .result(_, let began) = end, began != position {
             // Another transaction has committed since the client began its snapshot.
             return abandonConnection(reason: "the snapshot cannot move")
@@ -435,7 +477,8 @@ package struct ForwardingMachine {
             )
             return [.disconnect]
                 + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
-        case .outcome, .checkNames, .claim, .commitID, .beginSnapshot: return finishExchange(.rejected(error))
+        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .commitID, .beginSnapshot:
+            return finishExchange(.rejected(error))
         case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
         case .database:
             return finishExchange(
@@ -474,8 +517,10 @@ package struct ForwardingMachine {
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
             if current.isStatement { session.isAutocommitOff = false }
             unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
+            // Only the report would have shown that a trigger has changed a user variable.
             if case .statement(let sent)? = current.steps.first,
                 !sent.classification.leavesOnlyTransaction(succeeded: current.error == nil)
+                    || session.settings.hasUserVariables
             {
                 unrecordedLostPins.insert(.unknownState)
             }
@@ -483,13 +528,16 @@ package struct ForwardingMachine {
             return [.disconnect] + finishExchange(Self.outcome(end))
         }
         // Any other hidden error means that the statement did not run.
-        let didNotRun =
-            !current.hasRelayedReply && !current.isCommitInDoubt && (current.replyEnd != nil || current.isIdempotent)
+        let isUnpermitted: Bool = current.isTracedDDL && current.ddlMark == nil
+        let didNotRun: Bool =
+            !current.hasRelayedReply && !current.isCommitInDoubt
+            && (current.replyEnd != nil || current.isIdempotent || isUnpermitted)
         guard current.isStatement, !didNotRun else {
             mayHaveRunLostStatement = current.isStatement && current.replyEnd == nil
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         let wasAutocommitOff = session.isAutocommitOff
+        let isAutocommitWrite: Bool = current.commitID == nil && !session.pins.contains(.transaction)
         // The characteristics of SET TRANSACTION end with the transaction.
         let unaffected: PinReasons =
             wasAutocommitOff ? [.transaction, .nextTransaction, .autocommitOff] : [.transaction, .nextTransaction]
@@ -497,14 +545,18 @@ package struct ForwardingMachine {
         // With autocommit off, the statement may have begun a transaction.
         session.isAutocommitOff = false
         unrecordedLostPins = abandonState()
-        guard let id = current.commitID ?? current.options.outcomeID else {
+        guard let key = current.commitKey else {
             return [.disconnect] + finishExchange(.connectionLost)
         }
         session.isAutocommitOff = wasAutocommitOff
-        let write =
-            current.commitID == nil
-            ? LostWrite(result: announcedResult, hasReachedClient: current.hasRelayedReply) : nil
-        return [.disconnect] + finishExchange(.commitInDoubt(id, lostOtherState: lostOtherState, autocommit: write))
+        let write: LostWrite? =
+            isAutocommitWrite
+            ? LostWrite(
+                result: announcedResult,
+                hasReachedClient: current.hasRelayedReply,
+                variables: announcedVariables
+            ) : nil
+        return [.disconnect] + finishExchange(.commitInDoubt(key, lostOtherState: lostOtherState, autocommit: write))
     }
 
     /// The master has not begun this session, and may have closed the connection before the session took it.
@@ -597,7 +649,7 @@ package struct ForwardingMachine {
         forgetSettings()
         session.settings = settings
         unrecordedLostPins = []
-        // A replay begins only if the client holds no lock, so any lock is the replay's own.
+        // Any lock is the replay's own, or else the replay ends the session.
         hasLostNamedLocks = false
         dropExchange()
     }

@@ -30,6 +30,10 @@ package enum ForwardingStep {
     case checkNames(Set<String>)
     /// Asks whether the replayed transaction has got the locks that it had in this term back in time.
     case claim(MasterTerm)
+    /// Acquires the session's named locks again, and claims them.
+    case locks(CarriedLocks)
+    /// Asks whether a former master's DDL is in the log.
+    indirect case ddlOutcome(DDLMark)
 
     /// The reply to `checkNames` if none does. Any other success means that one may.
     package static let noLastingWritesReply: [ReplyField] = [.bareKey("none")]
@@ -46,7 +50,7 @@ package enum ForwardingStep {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
         case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome,
-            .checkNames, .claim:
+            .checkNames, .claim, .locks, .ddlOutcome:
             false
         }
     }
@@ -57,7 +61,17 @@ package enum ForwardingStep {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
-            .commitID, .beginSnapshot, .checkNames, .claim, .reset:
+            .commitID, .beginSnapshot, .checkNames, .claim, .locks, .ddlOutcome, .reset:
+            false
+        }
+    }
+
+    /// Whether the step is the last of its exchange, and its reply is the outcome.
+    var isQuestion: Bool {
+        switch self {
+        case .outcome, .checkNames, .claim, .locks, .ddlOutcome: true
+        case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
+            .commitID, .beginSnapshot, .statement, .closeCursor, .reset:
             false
         }
     }
@@ -67,7 +81,7 @@ package enum ForwardingStep {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement,
-            .closeCursor, .outcome, .checkNames, .claim, .reset:
+            .closeCursor, .outcome, .checkNames, .claim, .locks, .ddlOutcome, .reset:
             isReplyRelayed
         }
     }
@@ -94,15 +108,18 @@ struct ReplayProgress {
         _ session: borrowing ForwardedState,
         _ consistency: ReadConsistency
     ) {
-        if client.options != options || client.isDriver != isDriver {
-            steps.append(.options(client.options, isDriver: client.isDriver))
-        }
+        if let step = missingOptions(client) { steps.append(step) }
         if client.database != database || session.settings.version > settingsVersion {
             steps += missingState(session.settings, in: client.database)
         }
         if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
         // Only `linearizable` needs to be sent, because a master always satisfies the other consistency levels.
         if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
+    }
+
+    func missingOptions(_ client: ForwardingMachine.ClientSettings) -> ForwardingStep? {
+        client.options != options || client.isDriver != isDriver
+            ? .options(client.options, isDriver: client.isDriver) : nil
     }
 
     /// A role may grant the database, so the session enters that under the role that it had at the time.
@@ -139,7 +156,7 @@ struct ReplayProgress {
             isLinearizable = false
             isAutocommitOff = false
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome,
-            .checkNames, .claim:
+            .checkNames, .claim, .locks, .ddlOutcome:
             break
         }
     }

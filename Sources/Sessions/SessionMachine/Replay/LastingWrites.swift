@@ -17,16 +17,23 @@ struct LastingWrites {
 
     private var arePossible: Bool = false
     private var names: Set<String> = []
+    /// Whether the transaction has made such writes on a former master, so that the server's report lacks them.
+    private var areUnreported: Bool = false
 
-    var verdict: Verdict { arePossible ? .possible : names.isEmpty ? .none : .onlyThrough(names) }
+    var verdict: Verdict { arePossible || areUnreported ? .possible : names.isEmpty ? .none : .onlyThrough(names) }
 
     /// Call this when the client has a statement's reply.
     mutating func statementEnded(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode) {
+        if statement.classification.endsTransaction, statement.form.executesStatement { areUnreported = false }
         guard !state.hasLostState, state.transactionWrites.isDisjoint(with: [.nonTransactional, .unreported]) else {
             return add(statement, state, mode: mode)
         }
-        if arePossible || !names.isEmpty { self = LastingWrites() }
+        arePossible = false
+        if !names.isEmpty { names = [] }
     }
+
+    /// A replay has left the transaction's lasting writes out.
+    mutating func writesSkipped() { areUnreported = true }
 
     /// Adds a statement that may have run, and whose lasting writes the server has not ruled out.
     mutating func add(_ statement: Statement, _ state: borrowing SessionState, mode: LexicalMode) {

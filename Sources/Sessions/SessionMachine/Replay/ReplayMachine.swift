@@ -37,6 +37,8 @@ package struct ReplayMachine {
         case resume(Request, isRepetition: Bool)
         /// The transaction is lost. The session's next statement must get this error.
         case abandon(ReplyError)
+        /// The session ends, because the failure takes its named locks.
+        case endForLostLocks
         case recordResult(isCompleted: Bool)
         /// After this time, ask the master whether one of the identifiers leads to a non-transactional table. Then call
         /// `namesChecked`.
@@ -60,6 +62,7 @@ package struct ReplayMachine {
     package static let changeWaitMs: Int = 1000
     private static let pollIntervalMs: Int = 10
     private static let attemptsMax: Int = 3
+    private static let endedGeneration: Int = -1
 
     private var phase = Phase.idle
     private var record: TransactionRecord?
@@ -145,11 +148,17 @@ package struct ReplayMachine {
 
     package mutating func executionBegan(masterGeneration: Int) {
         hasExecuted = true
-        if case .running = phase, record?.entries.isEmpty == true { record?.masterGeneration = masterGeneration }
+        if case .running = phase, record?.isNew == true { record?.masterGeneration = masterGeneration }
         if case .replaying(index: 0) = phase { record?.masterGeneration = masterGeneration }
     }
 
     package mutating func lastLockReleaseBegan() { if case .running = phase { record?.holdsNamedLocks = false } }
+
+    /// The master has stepped down, and has handed over the session's named locks.
+    package mutating func locksCarried() {
+        record?.hasCarriedLocks = true
+        record?.masterGeneration = Self.endedGeneration
+    }
 
     /// Returns nil if the reply is complete, and there is nothing else to do.
     package mutating func statementEnded(
@@ -200,7 +209,7 @@ package struct ReplayMachine {
             // A ROLLBACK needs the replay only if it begins another transaction with the same characteristics.
             guard isRequestRepeatable || error.isRolledBack || commitsNothing, !state.isForwarded,
                 let kind = statement?.classification, kind.transactionVerb != .rollback(chain: false),
-                record?.holdsNamedLocks != true
+                record?.hasItsNamedLocks == true
             else { return giveUp(error) }
             return awaitChange(error, node, nowMs: nowMs)
         }
@@ -214,9 +223,11 @@ package struct ReplayMachine {
     ) {
         guard isRecording, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
-        record?.holdsNamedLocks = state.mayHoldNamedLocks
+        if record?.checkpoint.holdsNamedLocks == false { record?.holdsNamedLocks = state.mayHoldNamedLocks }
+        if state.carriedLocks == nil { record?.hasCarriedLocks = false }
         guard hasExecuted, !request.form.isPreparation, let kind = statement?.classification else { return }
         record?.lastInsertID = state.local.lastInsertID
+        if state.forwarding.session.settings.hasUserVariables { record?.settings = state.forwarding.session.settings }
         record?.term = state.term(node)
         if record?.entries.count == 1 || record?.entries.isEmpty == true, state.mayBeSerializable(node) {
             record?.isSerializable = true
@@ -229,7 +240,11 @@ package struct ReplayMachine {
         }
         // Pinning would overwrite the counts that the statement reads.
         if kind.transactionVerb != nil || kind.sessionFacts.contains(.readsDiagnostics) { values = PinnedValues() }
-        if record?.append(request, kind, reply, values, state.transactionWrites) == false { record = nil }
+        let maySkip: Bool = state.ownerLevel >= .splitRequests
+        if record?.append(request, kind, reply, values, state.transactionWrites, maySkipLastingWrites: maySkip) == false
+        {
+            record = nil
+        }
     }
 
     // MARK: Replaying
@@ -238,10 +253,8 @@ package struct ReplayMachine {
     /// its insert IDs.
     package mutating func masterChanged(isTransactionLost: Bool, _ node: NodeConditions) -> [Action] {
         guard case .idle = phase, isTransactionLost, let record, record.masterGeneration != node.masterGeneration,
-            !record.holdsNamedLocks
-        else {
-            return []
-        }
+            record.hasItsNamedLocks
+        else { return [] }
         attemptCount = 0
         return beginReplay()
     }
@@ -273,8 +286,13 @@ package struct ReplayMachine {
     }
 
     private mutating func beginReplay() -> [Action] {
-        guard let record, !record.isForfeited, attemptCount < Self.attemptsMax else { return fail() }
+        guard let record, !record.isForfeited, attemptCount < Self.attemptsMax, record.hasItsNamedLocks else {
+            return fail()
+        }
         attemptCount += 1
+        // The locks are claimed once, and another attempt would drop them.
+        self.record?.hasCarriedLocks = false
+        if record.hasSkippedWrites { lastingWrites.writesSkipped() }
         return [.rewind(record.checkpoint)] + replay(from: 0)
     }
 
@@ -287,6 +305,7 @@ package struct ReplayMachine {
     }
 
     private mutating func fail() -> [Action] {
+        if record?.checkpoint.holdsNamedLocks == true { return [.recordResult(isCompleted: false), .endForLostLocks] }
         let rewind = record.take().map { [Action.rewind($0.stateAfterRollback)] } ?? []
         return rewind + [.abandon(.replayFailed), .recordResult(isCompleted: false)] + resume(isRepetition: false)
     }

@@ -28,20 +28,28 @@ package struct TransactionRecord {
         let checksum: UInt64?
         /// Whether the server has reported that the statement wrote to transactional tables only.
         package fileprivate(set) var isConfirmed: Bool = false
+        /// Whether later statements are left out, so that the counts after this one are not the client's.
+        package fileprivate(set) var hidesCounts: Bool = false
+        fileprivate var isTransactionControl: Bool = false
     }
 
     package static let bytesMax: Int = 1 << 20
     private static let entryOverheadBytes: Int = 64
     private static let initialEntryCount: Int = 12
 
-    let checkpoint: SessionCheckpoint
+    private(set) var checkpoint: SessionCheckpoint
     /// The value of `NodeConditions.masterGeneration` when the transaction began on its current master.
     var masterGeneration: Int
-    /// The session's LAST_INSERT_ID() after the last recorded statement.
+    /// The session's LAST_INSERT_ID() and user variables after the last recorded statement.
     var lastInsertID: UInt64
-    /// Whether the client relies on a named lock. Another client may get that lock before a replay does, so none may
-    /// begin.
+    var settings: SessionSettings
+    /// Whether the client relies on a named lock that the transaction has taken. Another client may get that lock
+    /// before a replay does, so none may begin.
     var holdsNamedLocks: Bool = false
+    /// Whether the former master has handed over the named locks that the session had at the checkpoint.
+    var hasCarriedLocks: Bool = false
+    /// Whether statements are left out, because their writes have lasted.
+    private(set) var hasSkippedWrites: Bool = false
     /// Whether a statement may have taken a row lock.
     private(set) var mayHoldRowLocks: Bool = false
     /// The term in which the transaction last ran whole. It is nil if a slave's database ran it.
@@ -62,6 +70,7 @@ package struct TransactionRecord {
         self.checkpoint = checkpoint
         self.masterGeneration = masterGeneration
         lastInsertID = checkpoint.lastInsertID
+        settings = checkpoint.settings
     }
 
     /// The record of a transaction that the client has begun together with the end of another.
@@ -73,18 +82,26 @@ package struct TransactionRecord {
                 form: .text,
                 values: PinnedValues(),
                 checksum: nil,
-                isConfirmed: true
+                isConfirmed: true,
+                isTransactionControl: true
             )
         ]
         hasBeginStatement = true
     }
 
-    /// A rollback returns the session to its checkpoint, except that LAST_INSERT_ID() keeps its current value.
+    /// A rollback returns the session to its checkpoint, except that LAST_INSERT_ID() and the user variables keep their
+    /// values.
     var stateAfterRollback: SessionCheckpoint {
         var state: SessionCheckpoint = checkpoint
         state.lastInsertID = lastInsertID
+        state.settings = settings
         return state
     }
+
+    /// Whether the named locks that the transaction has run under would protect a replay too.
+    var hasItsNamedLocks: Bool { checkpoint.holdsNamedLocks ? hasCarriedLocks : !holdsNamedLocks }
+    /// Whether no statement has been recorded yet.
+    var isNew: Bool { entries.isEmpty && !hasSkippedWrites }
 
     /// The term whose locks a replay must claim, if it must.
     var claimedTerm: MasterTerm? { mayHoldRowLocks ? term : nil }
@@ -119,13 +136,21 @@ package struct TransactionRecord {
         _ kind: Classification,
         _ reply: ReplySummary,
         _ values: PinnedValues,
-        _ writes: TransactionWrites
+        _ writes: TransactionWrites,
+        maySkipLastingWrites: Bool
     ) -> Bool {
+        if maySkipLastingWrites, writes == [.nonTransactional, .lastingOnly], kind.transactionVerb == nil {
+            return skip(kind, reply)
+        }
         // A BEGIN commits whatever came before it.
         guard kind.isRecordable, !(kind.beginsTransaction && mayHaveWritten), !writes.contains(.nonTransactional),
             !reply.isIncomplete, reply.error?.endsOnlyStatement != false
         else { return false }
-        if kind.sessionFacts.contains(.advisoryLock), !showsAcquisitions(request.sql, kind) { return false }
+        if kind.sessionFacts.contains(.advisoryLock),
+            checkpoint.holdsNamedLocks || !showsAcquisitions(request.sql, kind)
+        {
+            return false
+        }
         byteCount += request.sql.count + Self.entryOverheadBytes
         if case .execution(let parameters) = request.form { byteCount += parameters.byteCount }
         mayHaveWritten = !writes.isEmpty
@@ -143,7 +168,9 @@ package struct TransactionRecord {
         if mayUseReplayTime || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
         if values.unixTimeMicroseconds == 0, !Self.ignoresTime(request, kind) { mayUseReplayTime = true }
         if entries.isEmpty { entries.reserveCapacity(Self.initialEntryCount) }
-        entries.append(Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum))
+        var entry: Entry = Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum)
+        entry.isTransactionControl = kind.transactionVerb != nil
+        entries.append(entry)
         if !writes.contains(.unreported) {
             for index in entries.indices.reversed() {
                 if entries[index].isConfirmed { break }
@@ -151,6 +178,22 @@ package struct TransactionRecord {
             }
         }
         return byteCount <= Self.bytesMax
+    }
+
+    /// The transaction has used only non-transactional tables, so it has no snapshot and no row lock, and a quorum has
+    /// its writes. Its statements are therefore over, and only its beginning and its savepoints remain.
+    private mutating func skip(_ kind: Classification, _ reply: ReplySummary) -> Bool {
+        guard kind.isRecordable, reply.error == nil, !holdsNamedLocks, !kind.sessionFacts.contains(.advisoryLock) else {
+            return false
+        }
+        entries.removeAll { !$0.isTransactionControl }
+        for index in entries.indices { entries[index].hidesCounts = true }
+        byteCount = entries.reduce(0) { $0 + $1.sql.count + Self.entryOverheadBytes }
+        checkpoint = stateAfterRollback
+        hasSkippedWrites = true
+        mayHaveWritten = false
+        mayHoldRowLocks = false
+        return true
     }
 }
 
@@ -172,7 +215,7 @@ extension Classification {
     private static let recordableFacts: SessionFacts = [
         .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID,
         .readsDiagnostics, .countsFoundRows, .readsUserVariable, .advancesSequence, .readsLastSequenceValue,
-        .setsForStatement, .listsVariables, .readsNamedLocks, .advisoryLock,
+        .setsForStatement, .listsVariables, .readsNamedLocks, .advisoryLock, .setsUserVariable, .assignsUserVariable,
     ]
 
     var beginsTransaction: Bool { if case .begin? = transactionVerb { true } else { false } }
@@ -185,7 +228,9 @@ extension Classification {
         // Only the master's report shows the new LAST_INSERT_ID().
         let mayInsert: Bool = classes.contains(.write) && (rowChange == nil || rowChange == .insert)
         return isRecordable && !mayCommitTransaction && !mayInsert
-            && sessionFacts.isDisjoint(with: [.advisoryLock, .setsLastInsertID])
+            && sessionFacts.isDisjoint(with: [
+                .advisoryLock, .setsLastInsertID, .setsUserVariable, .assignsUserVariable,
+            ])
     }
 
     /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names
@@ -195,7 +240,10 @@ extension Classification {
         switch transactionVerb {
         case .begin?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?: return sessionFacts.isEmpty
         case .commit?, .rollback?, .setAutocommit?, .setCharacteristics?, .xa?: return false
-        case nil: return classes.isSubset(of: Self.recordableClasses) && sessionFacts.isSubset(of: Self.recordableFacts)
+        case nil:
+            let own: StatementClasses = sessionFacts.contains(.setsUserVariable) ? StatementClasses(.session) : []
+            return classes.isSubset(of: Self.recordableClasses.union(own))
+                && sessionFacts.isSubset(of: Self.recordableFacts)
         }
     }
 }

@@ -25,12 +25,24 @@ struct HeldResources {
     /// Nil if the tables are unknown.
     private var temporaryTables: Set<TemporaryTableUse.Table>? = []
 
+    private(set) var knownLocks: KnownLocks = KnownLocks()
+
     var mayHoldLocks: Bool { locks?.isEmpty != true }
     var mayHaveTemporaryTables: Bool { temporaryTables?.isEmpty != true }
 
     /// - Parameter reply: nil if the statement has failed, or has returned no row, as with a cursor. It may then have
     ///   run or not.
-    mutating func record(_ use: NamedLockUse, reply: LockReply?) {
+    mutating func recordLockUse(of statement: Statement?, reply: LockReply?, mode: LexicalMode) {
+        record(statement.map { NamedLockUse($0.sql, $0.classification, mode: mode) } ?? .unknown, reply: reply)
+        if let statement {
+            knownLocks.record(statement, reply: reply, mode: mode)
+        } else {
+            knownLocks.becameUncertain()
+        }
+        if !mayHoldLocks { knownLocks = KnownLocks() }
+    }
+
+    private mutating func record(_ use: NamedLockUse, reply: LockReply?) {
         switch use {
         case .acquire(let name, let returnsResult): if !returnsResult || reply != .zeroOrNull { locks?.append(name) }
         case .release(let name, let returnsResult):

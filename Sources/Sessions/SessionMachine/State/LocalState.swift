@@ -111,6 +111,13 @@ package struct LocalState {
     var isPinnedOnlyBySettings: Bool {
         !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings
     }
+    /// Whether the connection may have a user variable that the settings lack, or other state that a routine has left.
+    var hasUncopiedUserVariables: Bool {
+        hasSetUserVariables || pins.contains(.assignedVariables) || mayHaveRoutineState
+    }
+    /// The session's named locks, or nil if they are not certain.
+    package var knownLockNames: [[UInt8]]? { connection.resources.knownLocks.names }
+
     /// Whether user variables are the only state that keeps the session from moving to another connection.
     var isPinnedOnlyByUserVariables: Bool {
         (hasSetUserVariables || pins.contains(.assignedVariables)) && !hasUncopyableSettings
@@ -195,9 +202,17 @@ package struct LocalState {
     }
 
     /// Follows `recordExecution`, and removes the pin when the last lock is released.
-    package mutating func record(_ use: NamedLockUse, reply: LockReply?) {
-        connection.resources.record(use, reply: reply)
+    ///
+    /// - Parameter statement: nil if its effect is not known.
+    package mutating func recordLockUse(of statement: Statement?, reply: LockReply?, mode: LexicalMode) {
+        connection.resources.recordLockUse(of: statement, reply: reply, mode: mode)
         if !connection.resources.mayHoldLocks { connection.pins.remove(.advisoryLocks) }
+    }
+
+    /// The session's locks no longer depend on its connection.
+    mutating func locksCarried() {
+        connection.resources = HeldResources()
+        connection.pins.remove(.advisoryLocks)
     }
 
     /// Follows `recordExecution`, and removes the pin when the last table is dropped.

@@ -15,6 +15,9 @@ package struct SessionSetting: Equatable, Sendable {
     /// The `variables` of the setting that assigns all user variables.
     package static let userVariables: Set<String> = ["@"]
 
+    /// The limit for the values of all user variables together.
+    package static let userVariableBytesMax: Int = 256 << 10
+
     /// The variables that it assigns. It is empty if they are not known.
     package let variables: Set<String>
     package let sql: [UInt8]
@@ -22,6 +25,16 @@ package struct SessionSetting: Equatable, Sendable {
     package init(_ variables: Set<String>, _ sql: [UInt8]) {
         self.variables = variables
         self.sql = sql
+    }
+
+    package init(userVariables names: [String], _ sql: [UInt8]) { self.init(Set(names.map { "@" + $0 }), sql) }
+
+    var assignsUserVariables: Bool { variables.first?.hasPrefix("@") == true }
+
+    /// Whether an earlier setting has no effect that outlasts this one.
+    func overrides(_ earlier: SessionSetting) -> Bool {
+        if variables == Self.userVariables { return earlier.assignsUserVariables }
+        return !earlier.variables.isEmpty && earlier.variables.isSubset(of: variables)
     }
 }
 
@@ -40,7 +53,7 @@ struct SessionSettings: Equatable {
 
     /// The entries are in order. Each has the `version` that adding it produced.
     private var entries: [(version: Int, setting: SessionSetting)] = [] {
-        didSet { hasUserVariables = entries.contains { $0.setting.variables == SessionSetting.userVariables } }
+        didSet { hasUserVariables = entries.contains { $0.setting.assignsUserVariables } }
     }
     private(set) var hasUserVariables: Bool = false
     private(set) var version = 0
@@ -50,6 +63,21 @@ struct SessionSettings: Equatable {
 
     var statements: [[UInt8]] { statements(after: 0).map(\.sql) }
     var hasRoom: Bool { entries.count < Self.countMax }
+    /// A value takes up to twice its size in a setting.
+    func hasRoom(forUserVariables new: SessionSetting) -> Bool {
+        let kept: [SessionSetting] = entries.map(\.setting).filter { $0.assignsUserVariables && !new.overrides($0) }
+        return hasRoom && kept.reduce(new.sql.count) { $0 + $1.sql.count } <= 2 * SessionSetting.userVariableBytesMax
+    }
+
+    /// Whether the user variables of this setting have its values already.
+    func isCurrent(_ setting: SessionSetting) -> Bool {
+        let last = entries.last {
+            $0.setting.variables == SessionSetting.userVariables
+                || !$0.setting.variables.isDisjoint(with: setting.variables)
+        }
+        return last?.setting == setting
+    }
+
     var setsTimestamp: Bool {
         entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty }
     }
@@ -88,7 +116,7 @@ struct SessionSettings: Equatable {
         if setting.variables == Self.roleVariables, entry(into: database) == nil {
             databaseEntry = database.map { DatabaseEntry(database: $0, role: role) }
         }
-        entries.removeAll { !$0.setting.variables.isEmpty && $0.setting.variables.isSubset(of: setting.variables) }
+        entries.removeAll { setting.overrides($0.setting) }
         version += 1
         if setting.variables.contains("wait_timeout") { waitTimeoutSeconds = Self.waitTimeoutSeconds(in: setting.sql) }
         entries.append((version, setting))

@@ -49,6 +49,11 @@ package struct SessionState {
     /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and
     /// replays settings.
     package private(set) var isForwarded = false
+    /// The level of the node that the client is connected to, which must be able to restore whatever this one hands
+    /// over.
+    package private(set) var ownerLevel: ForwardingLevel = .current
+    /// The named locks that the session must claim before it runs anything.
+    package private(set) var carriedLocks: CarriedLocks?
     /// Whether the driver has enabled multi-statement requests.
     package internal(set) var allowsMultipleStatements = true
     package internal(set) var usesTLS = false
@@ -90,6 +95,7 @@ package struct SessionState {
     }
 
     package mutating func becameForwarded() { isForwarded = true }
+    package mutating func ownerIdentified(level: ForwardingLevel) { ownerLevel = level }
     package mutating func transportNegotiated(usesTLS: Bool) { self.usesTLS = usesTLS }
     package mutating func portChosen(isMasterPort: Bool) { isBoundToMaster = isMasterPort }
     package mutating func multipleStatementsChosen(_ isAllowed: Bool) { allowsMultipleStatements = isAllowed }
@@ -123,6 +129,7 @@ package struct SessionState {
     package mutating func reset(keepsLogin: Bool, isResetOnMaster: Bool = false, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
         forwarding = isResetOnMaster ? forwarding.afterReset() : ForwardingMachine()
+        carriedLocks = nil
         diagnostics = DiagnosticsOrigin()
         transactionIDs = TransactionIDs()
         stateLoss = nil
@@ -280,7 +287,8 @@ package struct SessionState {
     /// Whether a driver's next statement finds no loss to report, no state to move and no transaction ID to store.
     func isSettled(on node: borrowing NodeConditions) -> Bool {
         isDriverClient && stateLoss == nil && seenRoleChangeCount == node.roleChangeCount && !isAutocommitOffPending
-            && !isHeldForSwitchover && !forwarding.hasCarriedVariables && transactionIDs.nextID == nil
+            && !isHeldForSwitchover && carriedLocks == nil && !forwarding.hasCarriedVariables
+            && transactionIDs.nextID == nil
             && transactionIDs.missingID == nil && local.hasIntactTransactionID
     }
 
@@ -341,11 +349,38 @@ package struct SessionState {
         isDriverClient && stateLoss == nil && local.isPinnedOnlyByUserVariables && forwarding.session.settings.hasRoom
     }
 
-    /// - Parameter setting: a constant SET that gives all user variables their values, or nil if there are none.
-    package mutating func userVariablesCopied(_ setting: SessionSetting?) {
-        record(setting.map { [$0] } ?? [])
+    /// On the master: whether the settings have all user variables, so that those of the next statement complete them.
+    package var canCheckpointVariables: Bool {
+        isDriverClient && ownerLevel >= .splitRequests && !local.hasUncopiedUserVariables
+    }
+
+    package func hasRoom(for variables: SessionSetting) -> Bool {
+        forwarding.session.settings.hasRoom(forUserVariables: variables)
+    }
+
+    /// - Parameter settings: constant SET statements with all the values that the session's settings lack.
+    package mutating func userVariablesCopied(_ settings: [SessionSetting]) {
+        let changes: [SessionSetting] = settings.filter { !forwarding.session.settings.isCurrent($0) }
+        record(changes)
         local.userVariablesCopied()
     }
+
+    /// On the master: the named locks, if the session has no other state that it would lose besides a transaction.
+    package var movableLockNames: [[UInt8]]? {
+        guard isDriverClient, ownerLevel >= .splitRequests, stateLoss == nil,
+            uncopiedPins.isSubset(of: [.advisoryLocks, .transaction, .nextTransaction])
+        else { return nil }
+        return local.knownLockNames
+    }
+
+    /// The master has stepped down while the session held these locks.
+    package mutating func locksCarried(_ locks: CarriedLocks) {
+        carriedLocks = locks
+        local.locksCarried()
+        forwarding.locksCarried()
+    }
+
+    mutating func locksClaimed() { carriedLocks = nil }
 
     /// Whether the pinned connection can go to another session, because its settings can be replayed.
     package func canSuspend(_ connection: LocalConnection) -> Bool {
@@ -483,14 +518,14 @@ package struct SessionState {
         return localPins.union(forwarding.session.masterOnlyPins).subtracting(.autocommitOff)
     }
 
-    /// A record begins without named locks, so a replay acquires any that the session has.
+    /// The record accounts for the session's named locks.
     var hasReplayableTransaction: Bool {
         let pins: PinReasons = uncopiedPins.subtracting(.advisoryLocks)
         return !pins.isEmpty && pins.isSubset(of: [.transaction, .nextTransaction])
     }
 
     /// Whether a transaction is open, or has its characteristics already.
-    var hasTransactionState: Bool {
+    package var hasTransactionState: Bool {
         !local.pins.union(forwarding.session.pins).isDisjoint(with: [.transaction, .nextTransaction])
     }
 
@@ -523,10 +558,9 @@ package struct SessionState {
     ///
     /// - Parameter pins: the state that the session must have besides, and that the caller restores.
     func checkpoint(mode: LexicalMode, with pins: PinReasons = []) -> SessionCheckpoint? {
-        guard isDriverClient, uncopiedPins == pins, stateLoss == nil, !forwarding.session.isLossUnreported else {
-            return nil
-        }
+        guard isDriverClient, uncopiedPins.subtracting(.advisoryLocks) == pins, !hasLostState else { return nil }
         return SessionCheckpoint(
+            holdsNamedLocks: mayHoldNamedLocks || carriedLocks != nil,
             settings: forwarding.session.settings,
             isAutocommitOff: isAutocommitOff,
             database: local.database,
@@ -708,9 +742,10 @@ package struct SessionState {
         // Outside a transaction, the effect of these ends with the connection. Pools send them around every use.
         let affectsOnlySession: Bool =
             statement.changesOnlySession || kind.beginsWriteTransaction || kind.transactionVerb == .commit(chain: false)
+        let isInTransaction: Bool = forwarding.session.pins.contains(.transaction)
         execution.isIdempotent =
             isPreparation || kind.isRepeatableRead
-            || affectsOnlySession && !forwarding.session.pins.contains(.transaction)
+            || (affectsOnlySession || statement.onlyAssignsVariables) && !isInTransaction
         if kind.sessionFacts.contains(.advisoryLock), statement.form.executesStatement {
             let call: PlainLockCall? = PlainLockCall(
                 statement.sql,
@@ -735,6 +770,14 @@ package struct SessionState {
             !forwarding.session.isPinnedToMaster
         {
             execution.options.outcomeID = options.outcomeID ?? .makeAutomatic(unixTimeMs: context.unixTimeMs)
+        } else if isDriverClient, context.node.replaysTransactions, kind.sessionFacts.contains(.implicitlyCommits) {
+            // The DDL would commit a transaction's writes even if it then failed.
+            let hasOnlyRead: Bool =
+                forwarding.session.masterOnlyPins.isSubset(of: [.transaction, .autocommitOff])
+                && forwarding.session.transactionWrites.isEmpty
+            execution.isTracedDDL =
+                hasOnlyRead
+                && statement.isTraceableDDL(mode: lexicalModes(local: context.connection.lexicalMode).primary)
         }
         return execution
     }

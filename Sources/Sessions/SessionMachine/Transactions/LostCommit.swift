@@ -9,12 +9,14 @@ package enum TransactionOutcome: Equatable, Sendable {
     case open
     /// The transaction is not committed, and will not be unless the client sends it again.
     case notCommitted
+    /// The master's log does not show what has become of the DDL.
+    case untraceable
 
     /// Returns nil if the fields are not a reply to the `.outcome` command.
     package init?(_ fields: [ReplyField]) {
         if case .text("gtid", let gtid)? = fields.last, fields.first == .text("outcome", "committed") {
             self = .committed(GTID(gtid))
-        } else if let outcome = [Self.open, .notCommitted].first(where: { $0.replyFields == fields }) {
+        } else if let outcome = [Self.open, .notCommitted, .untraceable].first(where: { $0.replyFields == fields }) {
             self = outcome
         } else {
             return nil
@@ -27,6 +29,7 @@ package enum TransactionOutcome: Equatable, Sendable {
         case .committed(let gtid): [.text("outcome", "committed"), .text("gtid", Position(gtid).description)]
         case .open: [.text("outcome", "open")]
         case .notCommitted: [.text("outcome", "none")]
+        case .untraceable: [.text("outcome", "unknown")]
         }
     }
 }
@@ -36,6 +39,8 @@ package struct LostWrite: Equatable {
     /// The result that the master announced before it committed.
     var result: ResultEnd?
     var hasReachedClient: Bool
+    /// The user variables that the write has assigned, which the master announced too.
+    var variables: SessionSetting?
 }
 
 /// An announced result carries the session's `LAST_INSERT_ID()` as a tracked variable, because its own insert ID may be
@@ -53,9 +58,9 @@ extension ResultEnd {
     }
 }
 
-/// Resolves a driver's COMMIT or autocommit write that was in flight when the connection to the master broke.
+/// Resolves a driver's COMMIT, autocommit write or DDL that was in flight when the connection to the master broke.
 ///
-/// The transaction stored an ID before the COMMIT, so whichever node is master next knows whether it committed.
+/// By the request's key, whichever node is master next knows whether it has committed.
 struct LostCommit {
     enum Resolution: Equatable {
         case committed(GTID?)
@@ -67,7 +72,8 @@ struct LostCommit {
 
     private static let pollIntervalMs = 20
 
-    let id: TransactionID
+    let key: CommitKey
+    let lostAtMs: Int
     /// Whether the session also lost state besides the transaction, which its next statement must report.
     let lostOtherState: Bool
     let deadlineMs: Int
@@ -78,7 +84,11 @@ struct LostCommit {
     func resolution(_ outcome: TransactionOutcome?, nowMs: Int, isStopping: Bool) -> Resolution {
         switch outcome {
         case .committed(let gtid)?: .committed(gtid)
-        case .notCommitted?: id.isAutomatic && nowMs >= expiresAtMs ? .unknown : .rolledBack
+        case .notCommitted?:
+            if case .id(let id) = key, id.isAutomatic, nowMs >= expiresAtMs { .unknown } else { .rolledBack }
+        // A master whose database has just failed may not know that yet.
+        case .untraceable?:
+            nowMs < lostAtMs + ReplayMachine.changeWaitMs ? .askAgain(afterMs: Self.pollIntervalMs) : .unknown
         case .open?, nil: nowMs < deadlineMs && !isStopping ? .askAgain(afterMs: Self.pollIntervalMs) : .unknown
         }
     }

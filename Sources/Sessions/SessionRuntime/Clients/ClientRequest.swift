@@ -29,6 +29,10 @@ package enum ClientRequest: Equatable, Sendable {
     /// A slave asks whether one of these identifiers leads to a non-transactional table.
     case checkNames(Set<String>)
     case claim(MasterTerm)
+    case locks(CarriedLocks)
+    case ddlOutcome(DDLMark)
+    /// It concerns the next statement, and has no reply.
+    case traceDDL
     /// Discards the session's state, except for its current database.
     case resetConnection
     /// A driver asks whether it can still use its connection.
@@ -45,7 +49,7 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed,
-            .fatal, .database, .checkNames, .claim, .resetConnection, .validate:
+            .fatal, .database, .checkNames, .claim, .locks, .ddlOutcome, .traceDDL, .resetConnection, .validate:
             false
         }
     }
@@ -79,13 +83,16 @@ extension ClientRequest {
         case .database(let name)?: self = .database(name)
         case .checkNames(let names)?: self = .checkNames(names)
         case .claim(let term)?: self = .claim(term)
+        case .locks(let locks)?: self = .locks(locks)
+        case .ddlOutcome(let mark)?: self = .ddlOutcome(mark)
+        case .traceDDL?: self = .traceDDL
         case .commitID(let id)?: self = .commitID(id)
         case .reset?: self = .resetConnection
         case .closeCursor(let statement)?: self = .closeCursor(statement)
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))
         case .outcome(let id)?: self = .command(.outcome(id))
-        case .filePart?, .interruption?, .authResponse?, .keepAlive?, .kill?, .moreStatements?: return nil
+        case .filePart?, .interruption?, .authResponse?, .keepAlive?, .kill?, .moreStatements?, .permitDDL?: return nil
         case nil, .endSession?, .beginSession?: self = .fatal(Self.invalidRequest)
         }
     }

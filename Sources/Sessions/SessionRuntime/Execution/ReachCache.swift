@@ -14,7 +14,7 @@ struct ReachCache {
     private static let slotCount: Int = 1024
     /// The wait of a statement without a call. The node reads a changed definition within milliseconds, unless it is
     /// locked.
-    private static let waitMsMax: Int = 250
+    static let waitMsMax: Int = 250
     private static let runningClasses: StatementClasses = [
         StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write), StatementClasses(.session),
         StatementClasses(.opaque),
@@ -68,18 +68,18 @@ struct ReachCache {
     ) {
         guard let (text, path) = question(about: statement, in: database, mode: mode) else { return done([]) }
         let hasCall: Bool = !statement.classification.sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine])
-        schema.awaitTraits(
-            reachedBy: text,
+        schema.awaitReach(
+            of: text,
             along: path,
             millisecondsMax: hasCall ? SharedSchema.waitMsMax : waitMsMax,
             on: loop
         ) {
-            done(($0 ?? schema.traits.union(hasCall ? .assignsVariable : [])).intersection(traits))
+            done(($0?.traits ?? schema.traits.union(hasCall ? .assignsVariable : [])).intersection(traits))
         }
     }
 
     /// Returns nil if the statement runs no definition, although it may name some.
-    private static func question(about statement: Statement, in database: [UInt8]?, mode: LexicalMode) -> (
+    static func question(about statement: Statement, in database: [UInt8]?, mode: LexicalMode) -> (
         Mentions, SchemaIndex.Path
     )? {
         let kind: Classification = statement.classification

@@ -22,6 +22,7 @@ struct StateReader {
     }
 
     private static let counts = ["ROW_COUNT()", "LAST_INSERT_ID()"]
+    static let countCount: Int = counts.count
     /// The first columns of a row for `saveCounts`.
     static let countColumns: String = counts.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")
 

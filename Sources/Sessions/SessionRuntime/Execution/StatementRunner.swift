@@ -28,6 +28,10 @@ struct StatementRunner {
         FailoverChecks(scope: scope, lease: lease, mode: connections.lexicalMode)
     }
 
+    private func variableCheckpoint(_ lease: ConnectionLease) -> UserVariableCheckpoint {
+        UserVariableCheckpoint(scope: scope, lease: lease, mode: connections.lexicalMode)
+    }
+
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
         guard statement.reach != nil || statement.classification.dynamicText != nil && environment.role == .master
@@ -50,6 +54,17 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
+        if scope.ddlPermit.isRequired {
+            return DDLPermit.request(for: statement.statement, scope, lease, mode: connections.lexicalMode) {
+                run(statement, lease)
+            }
+        }
+        if lease.variableNames == nil, UserVariableCheckpoint.isExpected(after: statement) {
+            return variableCheckpoint(lease).findNames(of: statement.statement) {
+                lease.variableNames = $0
+                run(statement, lease)
+            }
+        }
         let recorder: DDLRecorder = DDLRecorder(environment: environment)
         if recorder.isNeeded(for: statement, mayHaveRoutineState: inPlace(&scope.localState) { $0.mayHaveRoutineState })
         {
@@ -573,7 +588,9 @@ struct StatementRunner {
         _ lease: ConnectionLease
     ) {
         StateReader(scope: scope, lease: lease).readUntrackedVariables(after: statement.statement) {
-            reloadDefaultsAndConclude(statement, end, stream, lease)
+            variableCheckpoint(lease).read(after: statement, changedSession: stream.changedSession) { _ in
+                reloadDefaultsAndConclude(statement, end, stream, lease)
+            }
         }
     }
 
@@ -649,7 +666,8 @@ struct StatementRunner {
                 return handleDatabaseError(statement, .closed, stream, lease)
             }
             guard let gtid = stream.gtid else {
-                if scope.mayHaveLockOfFormerHolder(lease.connection) {
+                let takesNamedLock: Bool = statement.classification.sessionFacts.contains(.advisoryLock)
+                if scope.mayHaveLockOfFormerHolder(lease.connection, takesNamedLock: takesNamedLock) {
                     return confirmLeadershipAndReply(statement, result, stream, lease)
                 }
                 // The session stays on the master until its transaction ends.
@@ -698,7 +716,7 @@ struct StatementRunner {
         recordEffects(of: statement, on: lease.connection)
         // The statement ran, so it may have taken a lock or created a table.
         if statement.classification.sessionFacts.contains(.advisoryLock) {
-            scope.localState.record(NamedLockUse.unknown, reply: nil)
+            scope.localState.recordLockUse(of: nil, reply: nil, mode: connections.lexicalMode)
         }
         if statement.classification.sessionFacts.contains(.temporaryTable) {
             scope.localState.record(TemporaryTableUse.unknown, succeeded: true)
@@ -798,9 +816,11 @@ struct StatementRunner {
         _ lease: ConnectionLease
     ) {
         let isQuery: Bool = statement.statement.form.executesStatement && statement.classification.isPlainRead
+        let isLockCall: Bool = statement.statement.plainLockCall(mode: connections.lexicalMode) != nil
         let mayWait: Bool =
             !stream.hasSentToClient
-            && (isQuery || statement.statement.form.isPreparation || statement.statement.changesOnlySession)
+            && (isQuery || isLockCall || statement.statement.form.isPreparation
+                || statement.statement.changesOnlySession)
             && (scope.localPins.isEmpty || scope.state.canSuspend(executor.connectionFacts))
         let endsSession: Bool =
             scope.state.endsWithDatabase && !(error == .closed && mayRunAgain(statement, after: error))
@@ -904,6 +924,7 @@ struct StatementRunner {
         _ lease: ConnectionLease,
         succeeded: Bool
     ) {
+        if case .copied(let setting)? = lease.variableOutcome { scope.state.userVariablesCopied([setting]) }
         let pins = scope.localPins
         let connection = lease.connection
         guard !pins.isDisjoint(with: [.advisoryLocks, .temporaryTables, .assignedVariables, .nextTransaction]) else {
@@ -913,10 +934,8 @@ struct StatementRunner {
         let kind = statement.classification
         let mode = connections.lexicalMode
         if kind.sessionFacts.contains(.advisoryLock) {
-            scope.localState.record(
-                NamedLockUse(sql, kind, mode: mode),
-                reply: !succeeded ? nil : stream.hasResultSet ? stream.lockReply : .other
-            )
+            let reply: LockReply? = !succeeded ? nil : stream.hasResultSet ? stream.lockReply : .other
+            scope.localState.recordLockUse(of: statement.statement, reply: reply, mode: mode)
         }
         if pins.contains(.temporaryTables),
             kind.sessionFacts.contains(.temporaryTable) || kind.classes.contains(.drop)

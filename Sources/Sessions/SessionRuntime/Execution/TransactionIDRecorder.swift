@@ -219,11 +219,8 @@ struct TransactionIDRecorder {
         // If the client has left, the transaction ends uncommitted with its connection.
         case .commit:
             guard lease.isActive else { return finish(end) }
-            // If a trigger has changed the session, a client whose reply is lost must learn that its state is gone.
-            guard plan.id.isAutomatic, case .success(let result) = end, !stream.changedSession else {
-                return commit(end, stream, finish)
-            }
-            announce(result, of: statement, stream) {
+            guard plan.id.isAutomatic, case .success(let result) = end else { return commit(end, stream, finish) }
+            announceIfComplete(result, of: statement, stream) {
                 if lease.isActive { commit(end, stream, finish) } else { finish(end) }
             }
         case .storeAfter:
@@ -234,6 +231,29 @@ struct TransactionIDRecorder {
             insertIDRow(plan.id) { failure in
                 if let failure { refuseInTransaction(statement, failure, plan.id) } else { finish(end) }
             }
+        }
+    }
+
+    /// If a trigger has left state that cannot be announced, a client whose reply is lost must learn that it is gone.
+    private func announceIfComplete(
+        _ result: ResultEnd,
+        of statement: LocalStatement,
+        _ stream: ReplyStream,
+        then next: @escaping () -> Void
+    ) {
+        let checkpoint: UserVariableCheckpoint = UserVariableCheckpoint(
+            scope: scope,
+            lease: lease,
+            mode: connections.lexicalMode
+        )
+        checkpoint.read(after: statement, changedSession: stream.changedSession) { outcome in
+            switch outcome {
+            case .unassigned where !stream.changedSession: break
+            case .copied(let setting) where !lease.hasChangedVariables:
+                (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedVariables(setting))
+            case .unassigned, .copied, .uncopied: return next()
+            }
+            announce(result, of: statement, stream, then: next)
         }
     }
 

@@ -35,6 +35,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private let onNamedLocksLost: () -> Void
     /// Called when the master has ended the connection between two requests, with whether it has given a reason.
     var onLostWhileIdle: ((_ isDeliberate: Bool) -> Void)?
+    /// Called with the locks that a master hands over, before the end of its connection is handled, and then with nil.
+    var onLocksCarried: ((CarriedLocks?) -> Void)?
 
     init(_ scope: SessionScope, onNamedLocksLost: @escaping () -> Void) {
         self.scope = scope
@@ -50,17 +52,35 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
         isPlainRead = execution.statement.classification.isPlainRead
-        let hasAccount: Bool = hasLogin
-        let isOnGateway: Bool = scope.gatewayLogin != nil
-        let client = inPlace(&scope.state) {
-            ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway)
-        }
+        let client: ForwardingMachine.ClientSettings = clientSettings
         perform(leaveReplacedMaster() + scope.state.forwarding.execute(execution, for: client))
     }
 
+    private var clientSettings: ForwardingMachine.ClientSettings {
+        let hasAccount: Bool = hasLogin
+        let isOnGateway: Bool = scope.gatewayLogin != nil
+        return inPlace(&scope.state) {
+            ForwardingMachine.ClientSettings($0, hasAccount: hasAccount, isOnGateway: isOnGateway)
+        }
+    }
+
+    func claim(_ locks: CarriedLocks, done: @escaping (ExecutionOutcome) -> Void) {
+        if isLoginLost { return done(.rejected(.loginConnectionLost)) }
+        onOutcome = done
+        let client: ForwardingMachine.ClientSettings = clientSettings
+        perform(scope.state.forwarding.claim(locks, for: client))
+    }
+
+    /// Whether the session has named locks on a former master, which may yet hand them over.
+    var awaitsCarriedLocks: Bool {
+        connection != nil && holdsNamedLocks && dialedMasterAddress != environment.node.masterAddress
+    }
+
+    private var holdsNamedLocks: Bool { inPlace(&scope.state) { $0.forwarding.session.pins.contains(.advisoryLocks) } }
+
     /// A connection outlives the news of a successor if it had a request in flight, or until that successor serves.
     private func leaveReplacedMaster() -> [ForwardingMachine.Action] {
-        guard connection != nil else { return [] }
+        guard connection != nil, !holdsNamedLocks else { return [] }
         let isReplaced: Bool =
             environment.node.masterAddress.map { $0 != dialedMasterAddress }
             ?? (environment.node.gateway?.isFormerMasterReplaced == true)
@@ -105,10 +125,11 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     func masterChanged() {
         let reason = "the master is another node now"
         guard dialedMasterAddress != environment.node.masterAddress else { return }
-        guard scope.state.forwarding.isRequestInFlight, let waiting = connection else {
+        guard scope.state.forwarding.isRequestInFlight || holdsNamedLocks, let waiting = connection else {
             return abandonConnectionIfAny(reason: reason)
         }
-        // The former master may still report the statement's result, unless it has been silent for an election timeout.
+        // The former master may still report the statement's result or hand over the locks, unless it has been silent
+        // for an election timeout.
         let graceMs =
             environment.node.formerMasterHeardMs + environment.settings.failover.electionTimeoutMs - EventLoop.nowMs()
         environment.loop.after(milliseconds: max(0, graceMs)) { [weak self] in
@@ -132,6 +153,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             case .closeIdleConnections: environment.masterConnections.closeIdle()
             case .send(let step): if let connection { send(step, on: connection) }
             case .sendOptions(let options): connection?.send(.runOptions(options))
+            case .traceDDL: connection?.send(.traceDDL)
+            case .permitDDL: connection?.send(.permitDDL)
             case .sendInterrupt: connection?.send(.interruption)
             case .disconnect: disconnect()
             case .finish(let outcome): onOutcome.take()?(outcome)
@@ -216,6 +239,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .outcome(let id, _): connection.send(.outcome(id))
         case .checkNames(let names): connection.send(.checkNames(names))
         case .claim(let term): connection.send(.claim(term))
+        case .locks(let locks): connection.send(.locks(locks))
+        case .ddlOutcome(let mark): connection.send(.ddlOutcome(mark))
         }
     }
 
@@ -253,6 +278,11 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard let login = scope.gatewayLogin else { return protocolViolated() }
             return login.answer(challenge) { [weak connection] in connection?.send(.authResponse($0)) }
         case .announcedResult(let result): return scope.state.forwarding.resultAnnounced(result)
+        case .announcedVariables(let setting): return scope.state.forwarding.variablesAnnounced(setting)
+        case .announcedDDL(let mark): return perform(scope.state.forwarding.ddlAnnounced(mark))
+        case .carriedLocks(let locks, let hasBegunRequest): return locksCarried(locks, hasBegunRequest: hasBegunRequest)
+        // A report of progress does not keep DDL from running again.
+        case .progress(let report): return scope.replies.progress(report)
         // The master closes a session that has been idle for too long.
         case .failed(let error) where scope.state.forwarding.isIdle:
             onLostWhileIdle?(true)
@@ -268,7 +298,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             let buffer: ResultBuffer = heldRows ?? ResultBuffer()
             heldRows = buffer
             return relay(part, to: buffer) ? () : protocolViolated()
-        case .rowPiece, .prepared, .wantsFile, .progress: end = nil
+        case .rowPiece, .prepared, .wantsFile: end = nil
         }
         switch scope.state.forwarding.replyPartReceived(end) {
         case .discard: break
@@ -278,6 +308,16 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard relay(part, to: scope.replies) else { return protocolViolated() }
             if scope.replies.isFull { connection?.pauseReading() }
         }
+    }
+
+    private func locksCarried(_ locks: CarriedLocks, hasBegunRequest: Bool) {
+        onLocksCarried?(locks)
+        if hasBegunRequest {
+            reportConnectionLoss("the node there is no longer master")
+        } else {
+            perform(scope.state.forwarding.masterSteppedDown())
+        }
+        onLocksCarried?(nil)
     }
 
     func takeHeldRows() -> ResultBuffer? { heldRows.take() }
@@ -314,7 +354,6 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             if connection != nil { largeRow = row }
         case .prepared(let statement): replies.prepared(statement)
         case .wantsFile(let name): replies.wantsFile(name)
-        case .progress(let report): replies.progress(report)
         case .ended(let end):
             // Other sessions must know of the write before this client does.
             if mayCommit, !scope.replies.isMuted, let position = end.position {
@@ -323,7 +362,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             replies.ended(end)
         case .failed(let error): replies.failed(error)
         case .done(let fields): scope.replies.commandSucceeded(fields)
-        case .sessionState, .announcedResult, .carriedVariables, .authChallenge, .sessionBegan: break
+        case .sessionState, .announcedResult, .announcedVariables, .announcedDDL, .carriedVariables, .carriedLocks,
+            .authChallenge, .sessionBegan, .progress:
+            break
         }
         return true
     }

@@ -152,7 +152,7 @@ import Telemetry
     }
 
     /// Finds the sessions that are writing or have an open transaction, after all earlier messages are applied. See
-    /// `ClientSession.activeWork`.
+    /// `SessionDrain`.
     package func findActiveWork(
         endingReadersAfterMs milliseconds: Int,
         holdsReplayable: Bool,
@@ -167,6 +167,10 @@ import Telemetry
     package func whenClaimsSettled(_ done: @escaping @LoopActor () -> Void) {
         let settled: ResultCollector<Bool> = ResultCollector(allLoops.count) { _ in done() }
         broadcast { service in service.whenClaimsSettled { LoopActor.post { settled.add(true) } } }
+    }
+
+    package func whenAllLoopsHaveCaughtUp(_ done: @escaping @LoopActor () -> Void) {
+        collectFromAllLoops({ _ in true }) { _ in done() }
     }
 
     package func findLastingWork(_ done: @escaping @LoopActor ([LastingWork]) -> Void) {

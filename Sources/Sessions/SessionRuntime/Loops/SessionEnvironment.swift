@@ -41,6 +41,8 @@ package import StatementGate
     func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void)
     /// Returns the committed events after `position` that one of the node's own files has, or nil if none does.
     func retainedEvents(after position: Position) -> RetainedEvents?
+    /// Returns the last log entry of a master that has a successor.
+    func lastPosition(writtenBy serverID: UInt32) -> Position?
     /// Kills a session on any node.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void)
     /// Collects the rows of the process list from all nodes.
@@ -102,6 +104,8 @@ package final class SessionEnvironment {
     // them.
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
+    /// The last term in which this node has been master.
+    private(set) var lastTerm: MasterTerm?
     /// Each session has at most one statement here.
     private var graceWaiters: [() -> Void] = []
     private let nodeView: NodeView
@@ -198,6 +202,7 @@ package final class SessionEnvironment {
         conditions.role = facts.statementRole
         conditions.roleChangeCount = facts.roleChangeCount
         conditions.term = facts.term
+        lastTerm = facts.term ?? lastTerm
         conditions.isGateway = facts.gateway != nil
         conditions.knowsMaster = facts.masterAddress != nil
         conditions.isStopping = facts.isStopping

@@ -71,7 +71,11 @@ struct FailoverChecks {
         let wasRolledBack =
             lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
         guard wasRolledBack || kind.isRepeatableRead else { return done(kind.mayChangeData ? refusal : nil) }
-        mayReach(wasRolledBack ? .nonTransactional : .function, statement) { done($0 ? refusal : nil) }
+        mayReach(wasRolledBack ? .nonTransactional : .function, statement) { isReached in
+            // A query writes only through a function.
+            guard isReached, wasRolledBack, kind.isRepeatableRead else { return done(isReached ? refusal : nil) }
+            mayReach(.function, statement) { done($0 ? refusal : nil) }
+        }
     }
 
     // MARK: Lost sequence values

@@ -83,6 +83,7 @@ final class TransactionReplayer {
 
     var hasUnsettledClaim: Bool { machine.hasUnsettledClaim(environment.conditions) }
     func forfeitLocks() { machine.locksForfeited() }
+    func locksCarried() { machine.locksCarried() }
 
     /// The transaction's connection has ended between two statements. Only a change of master excuses that.
     ///
@@ -124,6 +125,7 @@ final class TransactionReplayer {
             scope.replies.beginSummary()
             scope.replies.isMuted = true
             lastReplayed = MeasuredStatement(entry.sql)
+            if entry.hidesCounts { scope.state.diagnosticsOverwritten() }
             driver.submit(
                 entry.sql,
                 entry.form,
@@ -131,7 +133,7 @@ final class TransactionReplayer {
                 RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed)
             )
         case .claim(let term):
-            driver.claimLocks(from: term) { [self] isAccepted in
+            driver.questions.claimRowLocks(from: term) { [self] isAccepted in
                 if !isAccepted {
                     environment.log.notice(
                         "a replay came too late to keep its locks",
@@ -148,6 +150,7 @@ final class TransactionReplayer {
             lastReplayed = MeasuredStatement(request.sql)
             scope.replies.holdsRollbacks = true
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))
+        case .endForLostLocks: driver.pipeline?.namedLocksLost()
         case .abandon(let error): scope.state.transactionAbandoned(with: error)
         case .recordResult(let isCompleted):
             environment.meter.addReplay(isCompleted: isCompleted)
@@ -160,7 +163,7 @@ final class TransactionReplayer {
             )
         case .checkNames(let names, let delayMs):
             timer = environment.loop.after(milliseconds: delayMs) { [self, driver] in
-                driver.mayReachNonTransactionalTable(names) { [self] mayLast in
+                driver.questions.mayReachNonTransactionalTable(names) { [self] mayLast in
                     perform(after: 0) {
                         $0.machine.namesChecked(mayLast: mayLast, $0.environment.conditions, nowMs: EventLoop.nowMs())
                     }

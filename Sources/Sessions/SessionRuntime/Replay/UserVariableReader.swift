@@ -19,12 +19,9 @@ struct UserVariableReader {
         checkRoutines { hasOnlyVariables in
             guard hasOnlyVariables, mayProceed else { return done(false) }
             willRead()
-            read { assignments in
-                guard let assignments else { return done(false) }
-                scope.state.userVariablesCopied(
-                    assignments.isEmpty
-                        ? nil : SessionSetting(SessionSetting.userVariables, Array("SET \(assignments)".utf8))
-                )
+            read { values in
+                guard let values else { return done(false) }
+                scope.state.userVariablesCopied(values.map { SessionSetting(SessionSetting.userVariables, $0.sql) })
                 done(true)
             }
         }
@@ -40,14 +37,14 @@ struct UserVariableReader {
         ) { done($0 == false) }
     }
 
-    private func read(_ done: @escaping (String?) -> Void) {
+    /// Calls `done` with no setting if the session has no variable, and with nil if they cannot be copied.
+    private func read(_ done: @escaping ([SessionSetting]?) -> Void) {
         connection.query(UserVariables.listSQL) { result in
-            guard mayProceed, let variables = (try? result.get()).flatMap({ UserVariables($0.rows) }) else {
-                return done(nil)
-            }
-            guard let sql = variables.valuesSQL else { return done("") }
-            connection.query(sql) {
-                done(mayProceed ? (try? $0.get())?.rows.first.flatMap(variables.assignments) : nil)
+            guard mayProceed, let names = (try? result.get()).flatMap(UserVariables.names) else { return done(nil) }
+            guard !names.isEmpty else { return done([]) }
+            connection.query("SELECT \(UserVariables.columns(of: names)) LIMIT 1") { result in
+                guard mayProceed, case .success(let found) = result else { return done(nil) }
+                done(UserVariables.setting(of: names, found, from: 0).map { [$0] })
             }
         }
     }

@@ -110,6 +110,26 @@ package struct LoggedStatement: Sendable {
         }
     }
 
+    /// Whether it is DDL that a server logs, with its `title`, only if all of it has succeeded, and whose reply has no
+    /// count that a client needs.
+    package var isLoggedOnlyIfSuccessful: Bool {
+        guard kind == .definition, eventNames == nil else { return false }
+        let indices: [Int] = tokens.topLevelIndices(start..<tokens.elements.count)
+        guard let type = indices.map(tokens.word).first(where: Self.objectTypes.contains) else {
+            return verb == "truncate"
+        }
+        switch (verb, type) {
+        // The session may lose its default database.
+        case (_, "server"), ("drop", "database"), ("drop", "schema"): return false
+        case ("drop", _): return !indices.contains { tokens.isCharacter($0, ",") }
+        case ("create", "table"):
+            // A partition's bounds follow VALUES too.
+            let words: Set<String> = Set(tokens.indices.map(tokens.word))
+            return !words.contains("select") && (!words.contains("values") || words.contains("partition"))
+        default: return true
+        }
+    }
+
     /// The tables or the database that DDL names after its verb. It is empty for DDL of other objects.
     package var objects: [Object] {
         let type: String = tokens.word(objectIndex)

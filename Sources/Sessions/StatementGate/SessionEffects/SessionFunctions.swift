@@ -31,6 +31,10 @@ package struct SessionFunctions {
         TokenBuffer(sql, mode: mode).map { tokens in Set(tokens.indices.map(tokens.name)) }
     }
 
+    package static func placeholderCount(in sql: [UInt8], mode: LexicalMode) -> Int {
+        TokenBuffer(sql, mode: mode)?.elements.count { $0.isCharacter("?") } ?? 0
+    }
+
     /// Returns the lowercase names that a parenthesis follows, which includes every called function.
     package static func calledNames(in sql: [UInt8], mode: LexicalMode) -> Set<String> {
         TokenBuffer(sql, mode: mode).map { tokens in
