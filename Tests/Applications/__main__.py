@@ -20,7 +20,7 @@ from .sites import sites
 
 LOGS = ROOT / ".build/applications"
 # Most faults of sessions need a change of master at the right moment.
-EXTRA_FAULTS = ["kill-master", "kill-master", "isolate-master", "lose-one-direction"]
+EXTRA_FAULTS = ["kill-master", "kill-master", "isolate-master", "lose-one-direction", "switch-over"]
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -64,7 +64,9 @@ def run(binary: str, seed: int, names: list[str]) -> None:
         require(not violations, f"seed {seed}: {dict(kinds)}\n" + "\n".join(examples))
         cluster.master().command("verify")
         counts = ", ".join(f"{count} {outcome.value}" for outcome, count in Counter(write.outcome for write in history.writes).most_common())
-        print(f"ok: {counts} writes, {len(history.drawn)} values of a sequence, and {history.read_count} reads", flush=True)
+        holds = sum(map(len, history.guarded.values()))
+        print(f"ok: {counts} writes, {len(history.drawn)} values of a sequence, {holds} holds of a lock, and {history.read_count} reads",
+              flush=True)
 
 
 @exit_on_failure("applications.sh")

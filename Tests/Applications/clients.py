@@ -22,10 +22,18 @@ SCHEMA = [
     "CREATE TABLE notes (tag BIGINT NOT NULL, id BIGINT AUTO_INCREMENT PRIMARY KEY, KEY (tag))",
     f"CREATE TABLE accounts (id INT PRIMARY KEY, balance BIGINT) SELECT seq AS id, {BALANCE} AS balance FROM seq_0_to_{ACCOUNTS - 1}",
     "CREATE SEQUENCE numbers CACHE 10",
+    "CREATE TABLE guards (id INT PRIMARY KEY) SELECT 1 AS id",
+    "CREATE TABLE tickets (guard INT, number INT, id BIGINT AUTO_INCREMENT PRIMARY KEY, KEY (guard, number))",
+    "CREATE TABLE visits (id BIGINT AUTO_INCREMENT PRIMARY KEY)",
+    "CREATE TRIGGER visited AFTER INSERT ON visits FOR EACH ROW SELECT @visits + 1 INTO @visits",
 ]
 COLUMNS = {"parents": "tag, id", "children": "tag, parent", "jobs": "tag, id", "done": "tag, job", "ledger": "tag, amount, source, target",
            "notes": "tag, id", "accounts": "id, balance"}
 ROLLED_BACK = 1213
+# A table or a column exists already, or is missing.
+SCHEMA_ERRORS = {1050, 1051, 1054, 1060, 1146}
+# The longest hold outlasts the time that a switchover gives to open transactions.
+HOLD_SECONDS = [0, 0.02, 0.2, 1.5]
 # No fault lasts this long, so a reply that takes longer is a hang.
 REPLY_SECONDS = 120
 
@@ -55,7 +63,7 @@ class Session:
 
     def recover(self) -> None:
         """Does what an application's error handler does."""
-        if self.client and self.client.run("ROLLBACK").error == CONNECTION_LOST:
+        if self.client and CONNECTION_LOST in (self.client.run("ROLLBACK").error, self.client.run("DO RELEASE_ALL_LOCKS()").error):
             self.client.close()
             self.client = None
 
@@ -68,8 +76,9 @@ class Load:
         self.is_over = threading.Event()
         # The time at which the last successful unit of work began, for each thread.
         self.succeeded: dict[int, float] = {}
-        units = [self.family, self.family, self.draw, self.draw, self.produce, self.consume, self.transfer, self.read_after_write]
-        work = [(unit, gateway) for gateway in range(len(gateways)) for unit in units]
+        units = [self.family, self.family, self.draw, self.draw, self.produce, self.consume, self.transfer, self.read_after_write,
+                 self.guard_by_row, self.guard_by_name, self.count_in_variable]
+        work = [(unit, gateway) for gateway in range(len(gateways)) for unit in units] + [(self.migrate, 0)]
         self.threads = [threading.Thread(target=self.work, args=(number, *pair), daemon=True) for number, pair in enumerate(work)]
 
     def start(self) -> None:
@@ -178,6 +187,52 @@ class Load:
         self.history.read_count += 1
         if other.number("SELECT COUNT(*) FROM notes WHERE tag = ?", note.tag) != 1:
             self.history.wrong_reads.append(f"stale: a read at {clock(time.time())} through the other gateway missed {note}")
+
+    @staticmethod
+    def take_number(session: Session, guard: int) -> int:
+        """Only the caller's lock keeps two clients from taking one number."""
+        number = session.number("SELECT MAX(number) FROM tickets WHERE guard = ?", guard) + 1
+        time.sleep(session.dice.choice(HOLD_SECONDS))
+        session.run("INSERT INTO tickets (guard, number) VALUES (?, ?)", guard, number)
+        return number
+
+    def guard_by_row(self, session: Session, other: Session) -> None:
+        session.run("BEGIN")
+        session.run("SELECT id FROM guards WHERE id = 1 FOR UPDATE")
+        number = self.take_number(other, 1)
+        session.run("COMMIT")
+        self.history.guarded["row-lock"].append((number, time.time()))
+
+    def guard_by_name(self, session: Session, other: Session) -> None:
+        if session.number("SELECT GET_LOCK('guard', 5)"):
+            number = self.take_number(other, 2)
+            if session.number("SELECT RELEASE_LOCK('guard')"):
+                self.history.guarded["named-lock"].append((number, time.time()))
+
+    def count_in_variable(self, session: Session, _: Session) -> None:
+        session.run("SET @visits = ?", count := next(self.tags))
+        is_transaction = session.dice.random() < 0.4
+        session.run("BEGIN" if is_transaction else "DO 0")
+        for _step in range(5):
+            session.run(session.dice.choice(["INSERT INTO visits VALUES ()", "SET @visits = @visits + 1"]))
+            count += 1
+            time.sleep(session.dice.choice([0, 0, 0.1]))
+        session.run(session.dice.choice(["COMMIT", "ROLLBACK"]))
+        self.history.read_count += 1
+        if (found := session.number("SELECT @visits")) != count:
+            self.history.wrong_reads.append(f"variable: a read at {clock(time.time())} found {found} instead of {count}")
+
+    def migrate(self, session: Session, _: Session) -> None:
+        table = f"migration{next(self.tags)}"
+        for sql in (f"CREATE TABLE {table} (id INT PRIMARY KEY)", f"ALTER TABLE {table} ADD added INT", f"RENAME TABLE {table} TO {table}_new",
+                    f"SELECT added FROM {table}_new", f"DROP TABLE {table}_new"):
+            try:
+                session.run(sql)
+            except StatementError as error:
+                if error.number in SCHEMA_ERRORS:
+                    self.history.wrong_reads.append(f"migration: at {clock(time.time())}, {sql} got {error}")
+                raise
+            time.sleep(session.dice.uniform(0, 0.2))
 
 
 def read_tables(address: Path) -> dict[str, Table]:

@@ -42,6 +42,8 @@ class History:
     writes: list[Write] = field(default_factory=list)
     # The sequence's values, each with the time at which a client received it.
     drawn: list[tuple[int, float]] = field(default_factory=list)
+    # For each lock, the numbers that its holders have taken from a counter, if they then ended their hold without an error.
+    guarded: dict[str, list[tuple[int, float]]] = field(default_factory=lambda: defaultdict(list))
     # Reads are judged at once.
     wrong_reads: list[str] = field(default_factory=list)
     read_count: int = 0
@@ -53,6 +55,8 @@ class History:
         yield from self.check_writes(rows)
         yield from check_keys("insert-id", "job", [(row[1], f"row {row[0]}") for row in rows["jobs"]])
         yield from check_keys("sequence", "value", [(value, clock(at)) for value, at in self.drawn])
+        for lock, numbers in self.guarded.items():
+            yield from check_keys(lock, "number", [(number, clock(at)) for number, at in numbers])
         yield from check_families(rows["parents"], rows["children"])
         yield from check_balances(rows["accounts"], rows["ledger"])
 

@@ -12,7 +12,7 @@ from ScriptHarness.cluster import Cluster, Node, cluster
 
 from . import accounts
 from .client import AUTOCOMMIT, CONNECTION_LOST, IN_TRANS, UTF8MB4_GENERAL_CI, Address, Client, Reply
-from .stateful import SESSIONS, Action, Program, Step
+from .stateful import ALL_VARIABLES, SESSIONS, USER_VARIABLES, Action, Program, Step
 from .testbed import SETTINGS, SMALL, metric, plain_server
 
 PROGRAMS = 12
@@ -153,7 +153,8 @@ def compare_with_parking(dice: Random, reference: Place, place: Place, master: N
 
 def compare_after_change(dice: Random, reference: Place, place: Place, nodes: Cluster, is_kill: bool) -> str:
     """After a change of master, a session has its state or gets an error. A switchover would wait for some transactions, so they end first."""
-    programs = [Program(dice, f"own_{'kill' if is_kill else 'switch'}{number}") for number in range(PROGRAMS)]
+    prefix = "own_kill" if is_kill else "own_switch"
+    programs = [Program(dice, f"{prefix}{number}", [USER_VARIABLES] if number % 3 == 0 else None) for number in range(PROGRAMS)]
     players = [(Player(reference, program), Player(place, program)) for program in programs]
     for program, pair in zip(programs, players, strict=True):
         del program.steps[STEPS_BEFORE_CHANGE:]
@@ -166,21 +167,22 @@ def compare_after_change(dice: Random, reference: Place, place: Place, nodes: Cl
     else:
         master.run(".switchover")
     nodes.master()
-    kept = 0
+    kept = with_variables = 0
     for program, (expected, found) in zip(programs, players, strict=True):
         history = "\n".join(f"  {line}" for line in [*program.schema, *program.steps])
         for who, client in found.sessions.items():
-            for sql in program.probes():
+            for sql in [*program.probes(), "SELECT RELEASE_ALL_LOCKS()"]:
                 if (reply := client.run(sql)).error in REPORTED_LOSSES:
                     break
                 wanted = expected.sessions[who].run(sql)
                 require(summary(reply) == summary(wanted), f"after the change, {who}: {sql} gives {reply} instead of {wanted}\n{history}")
             else:
                 kept += 1
+                with_variables += bool(client.rows(f"SELECT {ALL_VARIABLES}"))
         for client in [*found.sessions.values(), *expected.sessions.values()]:
             client.close()
-    require(kept, "no session has kept its state")
-    return f"{kept} sessions keep their state through a {'kill' if is_kill else 'switchover'}"
+    require(with_variables, "no session has kept its user variables")
+    return f"{kept} sessions keep their state through a {'kill' if is_kill else 'switchover'}, {with_variables} of them with user variables"
 
 
 def run(binary: str, seed: int) -> str:

@@ -36,10 +36,13 @@ def temporary(table: str) -> str:
     return f"BEGIN NOT ATOMIC CREATE TEMPORARY TABLE IF NOT EXISTS {table} (n INT); INSERT INTO {table} VALUES ({{v}}); END"
 
 
+USER_VARIABLES = State(
+    ["SET @a = {v}", "SELECT {v} / 4 INTO @b", "DO @c := REPEAT('x', {v})", "SET @a = IFNULL(@a, 0) + {v}",
+     "SELECT {v} * 1e0, UNHEX('61') INTO @b, @c", "SELECT id FROM items WHERE id = {v} INTO @a",
+     "SELECT {v} INTO @`d {v}`", "SET /* '@' */ @E.x$ = CAST({v} AS UNSIGNED)", "DO @\"f\" := CONVERT({v} USING latin1) + CAST('1x' AS SIGNED)"],
+    ["@a", "@b / 3", "CONCAT(@c, COLLATION(@c))"])
 STATES = [
-    State(["SET @a = {v}", "SELECT {v} / 4 INTO @b", "DO @c := REPEAT('x', {v})", "SET @a = IFNULL(@a, 0) + {v}",
-           "SELECT {v} * 1e0, UNHEX('61') INTO @b, @c", "SELECT id FROM items WHERE id = {v} INTO @a"],
-          ["@a", "@b / 3", "CONCAT(@c, COLLATION(@c))"]),
+    USER_VARIABLES,
     State([f"DO {call}('{lock}'{wait})" for lock in LOCKS for call, wait in (("GET_LOCK", ", 0"), ("RELEASE_LOCK", ""))],
           [f"IS_FREE_LOCK('{lock}')" for lock in LOCKS]),
     State([temporary("scratch"), temporary("hidden"), "DROP TEMPORARY TABLE IF EXISTS scratch, hidden"],
@@ -59,9 +62,11 @@ PLAIN = [
     "SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT(*) WARNINGS", "SELECT 1",
     "SELECT SQL_CALC_FOUND_ROWS id FROM items WHERE id > {v} ORDER BY id LIMIT 1", "SELECT id / 0 FROM items WHERE id < {v}",
     "SELECT missing FROM items", "SELECT FOUND_ROWS(), ROW_COUNT()", "INSERT INTO log (seen) VALUES ('{who}')", "SELECT CONNECTION_ID() = {id}",
-    "SELECT `connection_id`() = {id}",
+    "SELECT `connection_id`() = {id}", "SELECT GET_LOCK('first', 0)", "SELECT RELEASE_LOCK('first')",
     "SET NAMES latin1", "SET ROLE clerk", "SELECT CURRENT_ROLE(), DATABASE(), @@character_set_client",
 ]
+# A variable that is NULL behaves as one that was never assigned.
+ALL_VARIABLES = "* FROM information_schema.USER_VARIABLES WHERE VARIABLE_VALUE IS NOT NULL ORDER BY VARIABLE_NAME"
 DYNAMIC = ["EXECUTE IMMEDIATE '{text}'", "PREPARE p FROM '{text}'; EXECUTE p; DROP PREPARE p"]
 
 
@@ -83,10 +88,10 @@ class Step:
 class Program:
     """No statement waits for another session's, so the steps can run one at a time."""
 
-    def __init__(self, dice: Random, database: str) -> None:
+    def __init__(self, dice: Random, database: str, states: list[State] | None = None) -> None:
         self.dice, self.database = dice, database
         self.schema = list(TABLES)
-        self.states = dice.sample(STATES, dice.randint(1, 3))
+        self.states = states or dice.sample(STATES, dice.randint(1, 3))
         # Each new definition may use the effects and readers of the earlier ones.
         self.effects = [effect for state in self.states for effect in state.effects]
         self.readers = [reader for state in self.states for reader in state.readers]
@@ -105,7 +110,8 @@ class Program:
         """Queries that show a session its state, but nothing of other sessions."""
         readers = [reader for state in self.states for reader in state.readers if "LOCK" not in reader]
         readers += [f"IS_USED_LOCK('{lock}') <=> CONNECTION_ID()" for lock in self.locks]
-        return [f"SELECT {reader}" for reader in [*readers, "CURRENT_ROLE(), @@character_set_client, @@autocommit"]]
+        readers += ["CURRENT_ROLE(), @@character_set_client, @@autocommit", ALL_VARIABLES]
+        return [f"SELECT {reader}" for reader in readers]
 
     def body(self, value: str) -> str:
         effects = [effect.replace("NOT ATOMIC ", "").replace("{v}", value) for effect in self.dice.sample(self.effects, self.dice.randint(0, 1))]

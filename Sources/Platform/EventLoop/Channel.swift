@@ -15,10 +15,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
 
     package let loop: EventLoop
     package private(set) var descriptor: Int32
-    /// Whether the socket is open, and has neither unread bytes nor an end that the loop has yet to see.
-    package var isSilent: Bool {
-        var watched: pollfd = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-        return isOpen && poll(&watched, 1, 0) == 0
+    /// Whether the socket is closed, or has an end that the loop may not have seen yet.
+    package var hasPeerClosed: Bool {
+        // This is POLLRDHUP, which Glibc hides from Swift.
+        var watched: pollfd = pollfd(fd: descriptor, events: 0x2000, revents: 0)
+        return !isOpen || poll(&watched, 1, 0) != 0
     }
     private var watchID: WatchID?
     private var handler: (any ChannelHandler)?

@@ -396,7 +396,7 @@ package final class ClientSession: IterationEndWork {
             setNextOptions(options)
             unansweredRequestCount = 0
         case .traceDDL:
-            scope.ddlPermit.require()
+            scope.ddlPermit = .required
             unansweredRequestCount = 0
         case .database(let name):
             guard scope.state.isForwarded else {
@@ -515,10 +515,9 @@ package final class ClientSession: IterationEndWork {
 
     private func handOverNamedLocks() {
         statementDriver.leaveDirectPath()
-        let carrier: LockCarrier = statementDriver.lockCarrier
-        guard let locks = carrier.locksAtStepDown() else { return }
+        guard let locks = drain.locksAtStepDown() else { return }
         guard let slaveReplies else { return statementDriver.adopt(locks) }
-        slaveReplies.send(.carriedLocks(locks, hasBegunRequest: carrier.runningStatement != nil))
+        slaveReplies.send(.carriedLocks(locks, hasBegunRequest: scope.machine.runningStatement != nil))
         client?.closeWhenSent()
         connectionEnded()
     }
@@ -668,7 +667,7 @@ extension ClientSession: StatementPipeline {
 
     func requestAnswered() {
         scope.replies.statementEnded(scope, isAnswered: true)
-        scope.ddlPermit.requestEnded()
+        scope.ddlPermit = .notRequired
         slaveReplies?.send(.sessionState(makeReport()))
         if scope.isReplaying {
             scope.isReplaying = false

@@ -33,7 +33,7 @@ final class SessionScope {
     /// Whether the client's connection is closed after the current reply.
     var endsAfterReply: Bool = false
     /// On the master: the state of DDL that runs only once the forwarding node has its mark.
-    var ddlPermit: DDLPermit = DDLPermit()
+    var ddlPermit: DDLPermit = .notRequired
     /// Nil except on a gateway.
     var gatewayLogin: GatewayLogin?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.

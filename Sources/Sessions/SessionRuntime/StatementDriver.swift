@@ -36,7 +36,7 @@ protocol StatementPipeline: AnyObject {
 ///
 /// It also chooses the direct path, the reads that are pipelined, and where a lost commit is looked up. It runs the
 /// statements of a `SplitRequest` one after another.
-final class StatementDriver: IterationEndWork {
+final class StatementDriver: IterationEndWork, SessionExecutors {
     let localExecutor: LocalExecutor
     /// Created when the session first forwards a request.
     private(set) var forwardingExecutor: ForwardingExecutor?
@@ -62,8 +62,8 @@ final class StatementDriver: IterationEndWork {
         localExecutor.pipelinedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
     }
 
-    var questions: MasterQuestions { MasterQuestions(scope: scope, driver: self) }
-    var lockCarrier: LockCarrier { LockCarrier(scope: scope, driver: self) }
+    var questions: MasterQuestions { MasterQuestions(scope: scope, executors: self) }
+    var isSessionOpen: Bool { pipeline != nil }
     private var environment: SessionEnvironment { scope.environment }
     private var gate: SessionGate { SessionGate(scope: scope, connection: localExecutor.connection) }
 
@@ -258,7 +258,7 @@ final class StatementDriver: IterationEndWork {
             }
         case .execute(let execution): execute(execution)
         case .claimLocks(let locks):
-            lockCarrier.claim(locks) { [self] in
+            questions.claim(locks) { [self] in
                 perform(scope.machine.lockClaimEnded($0, context))
             }
         case .resumeSession: pipeline?.replayEnded()

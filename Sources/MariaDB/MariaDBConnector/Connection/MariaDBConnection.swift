@@ -58,8 +58,8 @@ package final class MariaDBConnection: ChannelHandler {
     /// True until either side closes the connection.
     package var isOpen: Bool { channel.isOpen }
     package var isIdle: Bool { isOpen && inFlightCount == 0 }
-    /// Whether the server has neither closed the socket by now, nor sent anything that is unread.
-    package var isSilent: Bool { channel.isSilent }
+    /// Unlike `isOpen`, this asks the system, and so is true from the moment at which the server closes the socket.
+    package var isClosedByServer: Bool { channel.hasPeerClosed }
     /// The number of requests that the server has not answered yet.
     package var inFlightCount: Int { requests.count }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }

@@ -298,7 +298,9 @@ package struct ReplayMachine {
 
     private mutating func replay(from index: Int) -> [Action] {
         guard let entries = record?.entries, index < entries.count else {
-            return [.recordResult(isCompleted: true)] + resume(isRepetition: true)
+            // DDL gets here only if it is known to have had no effect.
+            let isDDL: Bool = statement?.classification.sessionFacts.contains(.implicitlyCommits) == true
+            return [.recordResult(isCompleted: true)] + resume(isRepetition: !isDDL)
         }
         phase = .replaying(index: index)
         return [.replay(entries[index])]

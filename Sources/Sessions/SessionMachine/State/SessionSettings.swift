@@ -27,7 +27,9 @@ package struct SessionSetting: Equatable, Sendable {
         self.sql = sql
     }
 
-    package init(userVariables names: [String], _ sql: [UInt8]) { self.init(Set(names.map { "@" + $0 }), sql) }
+    package init(userVariables names: [String], _ sql: [UInt8]) {
+        self.init(Set(names.map { "@" + $0.lowercased() }), sql)
+    }
 
     var assignsUserVariables: Bool { variables.first?.hasPrefix("@") == true }
 

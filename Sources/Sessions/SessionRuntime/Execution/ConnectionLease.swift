@@ -27,7 +27,7 @@ final class ConnectionLease {
     var sqlModeBefore: String?
     /// The user variables that the statement may assign, as found before it has run, and their values after it.
     var variableNames: UserVariableNames?
-    var variableOutcome: UserVariableCheckpoint.Outcome?
+    var variableCopy: VariableCopy?
     /// Whether the node has set the lock timeout for this statement.
     var pinsLockWait: Bool = false
     /// Whether a kill has arrived. It may have found the connection idle, because the statement still waited for a

@@ -4,6 +4,7 @@ import LocalDatabase
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
+import PeerProtocol
 import SchemaCatalog
 import SessionMachine
 import StatementGate
@@ -21,6 +22,27 @@ struct DDLRecorder {
     private static let lostStatementPollMs: Int = 200
 
     let environment: SessionEnvironment
+
+    /// Sends the statement's mark to the forwarding node. Calls `done` when that has answered, unless the lease has
+    /// ended.
+    func announce(
+        _ statement: Statement,
+        _ scope: SessionScope,
+        _ lease: ConnectionLease,
+        mode: LexicalMode,
+        done: @escaping () -> Void
+    ) {
+        let connection: MariaDBConnection = lease.connection
+        let database: String = String(decoding: connection.session.database ?? [], as: UTF8.self)
+        let mark: DDLMark = DDLMark(
+            writer: environment.lastTerm?.serverID ?? 0,
+            threadID: UInt32(truncatingIfNeeded: connection.session.pseudoThreadID ?? connection.connectionID),
+            after: environment.appliedPosition.value,
+            title: LoggedStatement(statement.sql, database: database, mode: mode).title
+        )
+        scope.ddlPermit = .awaited { if lease.isActive { done() } }
+        (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedDDL(mark))
+    }
 
     /// Whether `record` has anything to do.
     func isNeeded(for statement: LocalStatement, mayHaveRoutineState: Bool) -> Bool {

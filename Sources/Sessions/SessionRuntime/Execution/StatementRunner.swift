@@ -54,8 +54,9 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
+        let recorder: DDLRecorder = DDLRecorder(environment: environment)
         if scope.ddlPermit.isRequired {
-            return DDLPermit.request(for: statement.statement, scope, lease, mode: connections.lexicalMode) {
+            return recorder.announce(statement.statement, scope, lease, mode: connections.lexicalMode) {
                 run(statement, lease)
             }
         }
@@ -65,7 +66,6 @@ struct StatementRunner {
                 run(statement, lease)
             }
         }
-        let recorder: DDLRecorder = DDLRecorder(environment: environment)
         if recorder.isNeeded(for: statement, mayHaveRoutineState: inPlace(&scope.localState) { $0.mayHaveRoutineState })
         {
             return recorder.record(statement, lease, user: scope.identity.account?.user, mode: connections.lexicalMode)
@@ -924,7 +924,7 @@ struct StatementRunner {
         _ lease: ConnectionLease,
         succeeded: Bool
     ) {
-        if case .copied(let setting)? = lease.variableOutcome { scope.state.userVariablesCopied([setting]) }
+        if case .copied(let setting)? = lease.variableCopy { scope.state.userVariablesCopied([setting]) }
         let pins = scope.localPins
         let connection = lease.connection
         guard !pins.isDisjoint(with: [.advisoryLocks, .temporaryTables, .assignedVariables, .nextTransaction]) else {

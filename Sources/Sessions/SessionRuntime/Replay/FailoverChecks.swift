@@ -46,8 +46,13 @@ struct FailoverChecks {
         }
     }
 
-    private func mayReach(_ trait: SchemaTraits, _ statement: Statement, _ done: @escaping (Bool) -> Void) {
-        environment.check(statement.mentions(in: scope.localState.database, mode: mode), reaches: trait) {
+    private func mayReach(
+        _ trait: SchemaTraits,
+        _ statement: Statement,
+        along path: SchemaIndex.Path = .all,
+        _ done: @escaping (Bool) -> Void
+    ) {
+        environment.check(statement.mentions(in: scope.localState.database, mode: mode), reaches: trait, along: path) {
             if lease.isActive { done($0 ?? true) }
         }
     }
@@ -70,11 +75,13 @@ struct FailoverChecks {
         if kind.mayChangeData, namesSystemTable { return done(refusal) }
         let wasRolledBack =
             lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
-        guard wasRolledBack || kind.isRepeatableRead else { return done(kind.mayChangeData ? refusal : nil) }
-        mayReach(wasRolledBack ? .nonTransactional : .function, statement) { isReached in
-            // A query writes only through a function.
-            guard isReached, wasRolledBack, kind.isRepeatableRead else { return done(isReached ? refusal : nil) }
-            mayReach(.function, statement) { done($0 ? refusal : nil) }
+        func refuseIfLasting() { mayReach(.nonTransactional, statement) { done($0 ? refusal : nil) } }
+        guard kind.isRepeatableRead else {
+            return wasRolledBack ? refuseIfLasting() : done(kind.mayChangeData ? refusal : nil)
+        }
+        // Such a query runs no trigger and calls nothing, so it writes only through a view's function.
+        mayReach(.function, statement, along: .fromViews) { mayWrite in
+            if mayWrite, wasRolledBack { refuseIfLasting() } else { done(mayWrite ? refusal : nil) }
         }
     }
 

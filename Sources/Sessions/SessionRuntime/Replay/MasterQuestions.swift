@@ -1,16 +1,25 @@
 import Authentication
 import ClusterModel
+import EventLoop
+import MySQLProtocol
 import NodeCore
 import SchemaCatalog
 import SessionMachine
+import StatementGate
 
-/// The questions that a recovering session has for whichever node is master, and that node's answers.
+protocol SessionExecutors {
+    var isSessionOpen: Bool { get }
+    var localExecutor: LocalExecutor { get }
+    func ensureForwardingExecutor() -> ForwardingExecutor
+}
+
+/// The questions and claims that a recovering session has for whichever node is master, and that node's answers.
 struct MasterQuestions {
     private static let notServing: ReplyError = ReplyError(.notMaster, "this node does not serve as master now")
     private static let claimRefused: ReplyError = ReplyError(.notRepeatable, "another session may have had its locks")
 
     let scope: SessionScope
-    let driver: StatementDriver
+    let executors: any SessionExecutors
 
     private var environment: SessionEnvironment { scope.environment }
 
@@ -28,7 +37,7 @@ struct MasterQuestions {
         } else if case .claim(let term) = request {
             claimRowLocks(from: term) { done($0 ? .success([]) : .failure(Self.claimRefused)) }
         } else if case .locks(let locks) = request {
-            driver.lockCarrier.claim(locks) {
+            claim(locks) {
                 if $0 == .refused { done(.failure(Self.claimRefused)) } else { reply($0 == .accepted ? [] : nil) }
             }
         }
@@ -36,7 +45,7 @@ struct MasterQuestions {
 
     /// Calls `done` with the request's outcome, or with nil if no node can report it now.
     func lookUpCommit(_ key: CommitKey, done: @escaping (TransactionOutcome?) -> Void) {
-        guard driver.pipeline != nil else { return }
+        guard executors.isSessionOpen else { return }
         switch key {
         case .id(let id): lookUpTransaction(id, done: done)
         case .ddl(let mark) where environment.role == .slave: askForOutcome(.ddlOutcome(mark), done: done)
@@ -51,14 +60,14 @@ struct MasterQuestions {
         if environment.conditions.isGateway { return askForOutcome(.outcome(id, isForClient: false), done: done) }
         // A commit counts only once it is applied here, so that the session's next read sees it.
         lookup.findLocally(id) { result in
-            guard driver.pipeline != nil else { return }
+            guard executors.isSessionOpen else { return }
             if case .success(.committed(let gtid)?) = result { return done(.committed(gtid)) }
             askForOutcome(.outcome(id, isForClient: false)) { done($0 == .notCommitted ? $0 : nil) }
         }
     }
 
     private func askForOutcome(_ step: ForwardingStep, done: @escaping (TransactionOutcome?) -> Void) {
-        driver.ensureForwardingExecutor().sendStatelessRequest(step) {
+        executors.ensureForwardingExecutor().sendStatelessRequest(step) {
             if case .succeeded(_, let fields) = $0 { done(TransactionOutcome(fields)) } else { done(nil) }
         }
     }
@@ -67,7 +76,7 @@ struct MasterQuestions {
     func mayReachNonTransactionalTable(_ names: Set<String>, done: @escaping (Bool?) -> Void) {
         guard environment.role == .master else {
             guard !scope.state.isForwarded else { return done(nil) }
-            return driver.ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
+            return executors.ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
                 guard case .succeeded(_, let fields) = $0 else { return done(nil) }
                 done(fields != ForwardingStep.noLastingWritesReply)
             }
@@ -84,8 +93,43 @@ struct MasterQuestions {
         guard let level = scope.state.forwarding.masterLevel else { return done(false) }
         // A master of release 0.4.0 has no grace period.
         guard level >= .splitRequests else { return done(true) }
-        driver.ensureForwardingExecutor().sendStatelessRequest(.claim(term)) {
+        executors.ensureForwardingExecutor().sendStatelessRequest(.claim(term)) {
             if case .succeeded = $0 { done(true) } else { done(false) }
+        }
+    }
+
+    /// Acquires the locks on whichever node is master.
+    func claim(_ locks: CarriedLocks, done: @escaping (LockClaimResult) -> Void) {
+        guard environment.role == .master else { return claimRemotely(locks, done: done) }
+        guard environment.conditions.notReadyError == nil else { return done(.noMaster) }
+        acquire(locks.acquisitions[...]) {
+            let hasAll: Bool = scope.localState.knownLockNames == locks.names.map { Array($0.utf8) }
+            done(hasAll && environment.sharedState.gracePeriod.acceptsClaim(from: locks.term) ? .accepted : .refused)
+        }
+    }
+
+    private func acquire(_ texts: ArraySlice<[UInt8]>, done: @escaping () -> Void) {
+        let gate: SessionGate = SessionGate(scope: scope, connection: executors.localExecutor.connection)
+        guard let sql = texts.first, let statement = gate.verdict(on: sql, .text).0.statement else { return done() }
+        executors.localExecutor.run(
+            LocalStatement(statement, replies: DiscardedReplies()) { outcome in
+                // The executor that has reported the end is still on the stack.
+                environment.loop.after(milliseconds: 0) {
+                    guard executors.isSessionOpen else { return }
+                    if case .succeeded = outcome { acquire(texts.dropFirst(), done: done) } else { done() }
+                }
+            }
+        )
+    }
+
+    private func claimRemotely(_ locks: CarriedLocks, done: @escaping (LockClaimResult) -> Void) {
+        guard !scope.state.isForwarded else { return done(.noMaster) }
+        executors.ensureForwardingExecutor().claim(locks) { outcome in
+            switch outcome {
+            case .succeeded: done(.accepted)
+            case .masterUnreachable: done(.noMaster)
+            case .failed, .rejected, .stateLost, .connectionLost, .commitInDoubt: done(.refused)
+            }
         }
     }
 }

@@ -18,19 +18,41 @@ final class SessionDrain {
     }
 
     private var connection: SessionConnection { driver.localExecutor.connection }
-    private var locks: LockCarrier { driver.lockCarrier }
     private var holdsNamedLocks: Bool { scope.localPins.contains(.advisoryLocks) }
     private var isWriting: Bool { scope.machine.isWriting || driver.delaysSwitchover }
     private var isActive: Bool {
         isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true
     }
 
+    /// The locks, if the session could go on without its connection once it had them again.
+    private var movableLocks: CarriedLocks? {
+        guard scope.environment.conditions.replaysTransactions, let term = scope.environment.lastTerm,
+            let names = inPlace(&scope.state, { $0.movableLockNames }), !driver.delaysSwitchover,
+            !scope.state.hasTransactionState || driver.replayer.canSurviveSwitchover
+        else { return nil }
+        // A release that is running may have taken effect.
+        let changesLocks: Bool = runningStatement?.classification.sessionFacts.contains(.advisoryLock) == true
+        return changesLocks && !isAwaitingLock ? nil : CarriedLocks(names, term: term)
+    }
+
+    private var runningStatement: Statement? { scope.machine.runningStatement }
+
+    /// Whether the running statement is only a `GET_LOCK()`, which the next master can run as well.
+    private var isAwaitingLock: Bool {
+        if case .acquire? = runningStatement?.plainLockCall(mode: connection.lexicalMode) { true } else { false }
+    }
+
+    /// On a node that has just stepped down: returns the locks if the session has held them until now.
+    ///
+    /// The server closes a session's socket before it releases its locks, and this node delivers no further grant.
+    func locksAtStepDown() -> CarriedLocks? { connection.owned?.isClosedByServer == false ? movableLocks : nil }
+
     /// Whether the next master can restore the session's transaction, its named locks and its wait for one.
     private var canMove: Bool {
-        guard !driver.delaysSwitchover, !holdsNamedLocks || locks.movableLocks != nil else { return false }
+        guard !driver.delaysSwitchover, !holdsNamedLocks || movableLocks != nil else { return false }
         if driver.replayer.canSurviveSwitchover { return true }
         guard !scope.state.hasTransactionState else { return false }
-        return locks.isAwaitingLock || holdsNamedLocks && !isWriting
+        return isAwaitingLock || holdsNamedLocks && !isWriting
     }
 
     /// Returns the work that a switchover would break off, or nil if there is none.
@@ -73,7 +95,7 @@ final class SessionDrain {
     /// Whether the session holds named locks or waits for one, and has written nothing.
     private func hasOnlyLocks(isIdle: Bool) -> Bool {
         guard scope.localState.transactionWrites.isEmpty else { return false }
-        if let kind = locks.runningStatement?.classification, kind.sessionFacts == .advisoryLock {
+        if let kind = runningStatement?.classification, kind.sessionFacts == .advisoryLock {
             return !kind.classes.contains(.write) && !driver.delaysSwitchover
         }
         return holdsNamedLocks && (isIdle || !isActive)

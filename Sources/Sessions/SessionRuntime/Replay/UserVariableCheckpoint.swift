@@ -12,11 +12,6 @@ import StatementGate
 /// The query uses no table, so it leaves the warnings and `FOUND_ROWS()` in place. If anything is uncertain, it reads
 /// nothing, and the session stays bound to its connection.
 struct UserVariableCheckpoint {
-    enum Outcome {
-        case unassigned
-        case copied(SessionSetting)
-        case uncopied
-    }
 
     private static let assigningFacts: SessionFacts = [.setsUserVariable, .assignsUserVariable, .callsRoutine]
 
@@ -68,13 +63,13 @@ struct UserVariableCheckpoint {
     }
 
     /// Reads the values once for each statement, and keeps the outcome in the lease.
-    func read(after statement: LocalStatement, changedSession: Bool, done: @escaping (Outcome) -> Void) {
-        if let outcome = lease.variableOutcome { return done(outcome) }
+    func read(after statement: LocalStatement, changedSession: Bool, done: @escaping (VariableCopy) -> Void) {
+        if let outcome = lease.variableCopy { return done(outcome) }
         // The server reports most assignments that the schema has not shown.
         let isReported: Bool = changedSession && statement.classification.mayChangeData
         guard isReported || Self.isExpected(after: statement) else { return done(.unassigned) }
-        func finish(_ outcome: Outcome) {
-            lease.variableOutcome = outcome
+        func finish(_ outcome: VariableCopy) {
+            lease.variableCopy = outcome
             done(outcome)
         }
         guard lease.connection.isOpen else { return finish(.uncopied) }

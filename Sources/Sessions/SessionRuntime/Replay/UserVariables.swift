@@ -3,6 +3,13 @@ import MariaDBConnector
 import SchemaCatalog
 import SessionMachine
 
+/// What is known of the user variables after a statement.
+enum VariableCopy {
+    case unassigned
+    case copied(SessionSetting)
+    case uncopied
+}
+
 /// The SQL that copies a connection's user variables by value, with their types and collations.
 enum UserVariables {
     private static let countMax: Int = 1000

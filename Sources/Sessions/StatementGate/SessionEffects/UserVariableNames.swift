@@ -1,4 +1,4 @@
-/// The names of the user variables that some texts may assign, in lower case. It may have too many, but lacks none.
+/// The names of the user variables that some texts may assign. It may have too many, but lacks none.
 package struct UserVariableNames: Equatable, Sendable {
     package static let unknown: UserVariableNames = UserVariableNames(known: nil)
 
@@ -64,6 +64,6 @@ package struct UserVariableNames: Equatable, Sendable {
         guard !name.isEmpty else { return }
         let isPlain: Bool = name.allSatisfy { (0x20..<0x7f).contains($0) && !"`'\"\\,".utf8.contains($0) }
         guard isPlain, name.count <= Self.lengthMax else { return known = nil }
-        formUnion(UserVariableNames(known: [String(decoding: name.map(lowercased), as: UTF8.self)]))
+        formUnion(UserVariableNames(known: [String(decoding: name, as: UTF8.self)]))
     }
 }

@@ -14,7 +14,7 @@ import Testing
             case .sendOptions(let options): options.commitID == id ? "options with the ID" : "options"
             case .send(.commitID(id)): "ID"
             case .send(.statement): "statement"
-            case .finish(.commitInDoubt(id, _, _)): "in doubt"
+            case .finish(.commitInDoubt(.id(id), _, _)): "in doubt"
             default: "\(action)"
             }
         }

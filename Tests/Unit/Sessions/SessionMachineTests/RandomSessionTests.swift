@@ -96,7 +96,8 @@ import Testing
             actions =
                 machine.backoffEnded(context) + machine.positionWaitEnded(isReached: true, context)
                 + machine.commitLookedUp(.open, context)
-        case .split, .backOff, .awaitGracePeriod, .awaitAdmission, .classify, .lookUpCommit, .reply:
+        case .split, .backOff, .awaitGracePeriod, .awaitAdmission, .classify, .lookUpCommit, .claimLocks,
+            .resumeSession, .endForLostLocks, .reply:
             actions = machine.executionEnded(.succeeded(), context) + machine.stalenessMeasured(0, context)
         case .confirmPosition, .awaitPosition, .measureStaleness, .explainUnavailability, .checkSyntax, .adjust: break
         }

@@ -82,6 +82,20 @@ import Testing
         #expect(late.answerClaim(isAccepted: false) == ["rewind", "abandon", "failed", "resume"])
     }
 
+    @Test func `only the beginning of a transaction with nothing but lasting writes is replayed`() {
+        var recorder = Recorder(["BEGIN", "SELECT v FROM m", "SAVEPOINT s"])
+        recorder.session.hiddenWrites = [.nonTransactional, .lastingOnly]
+        recorder.begin("SELECT v FROM view")
+        recorder.session.send("SELECT v FROM view")
+        #expect(recorder.end() == nil)
+        #expect(recorder.lose("COMMIT") == ["rewind", "BEGIN"])
+        recorder.session.loseMaster()
+        recorder.session.hiddenWrites = []
+        for _ in 0..<2 { recorder.session.send("ROLLBACK") }
+        #expect(recorder.end(checksum: 0) == ["SAVEPOINT s"])
+        #expect(recorder.end(checksum: 2) == ["completed", "resume"])
+    }
+
     @Test func `a transaction whose locks a living master has taken is not replayed`() {
         var recorder = Recorder(Self.transaction)
         recorder.machine.locksForfeited()

@@ -52,6 +52,10 @@ struct SimulatedSession {
     /// The position in the master's replies.
     var masterPosition = Position.start
     var masterTerm: MasterTerm?
+    /// The answers to successive claims of named locks. After the last one, there is no master.
+    var lockClaims: [LockClaimResult] = []
+    /// Whether the master's announcement of DDL arrives before the fault.
+    var announcesDDL = false
     /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
     var outcomes: [TransactionOutcome?] = []
     /// Called with the machine between two steps, to deliver events that do not fit its phase.
@@ -124,6 +128,10 @@ struct SimulatedSession {
                 before
             )
         case .split: preconditionFailure("no simulated text has several statements")
+        case .claimLocks:
+            return machine.lockClaimEnded(lockClaims.isEmpty ? .noMaster : lockClaims.removeFirst(), context)
+        case .resumeSession: break
+        case .endForLostLocks: replies.append(.closeConnection)
         case .awaitGracePeriod: return machine.backoffEnded(context)
         case .awaitAdmission: return machine.admissionScheduled(afterMs: admissionDelayMs ?? 0, context)
         case .backOff(let milliseconds):
@@ -212,7 +220,11 @@ struct SimulatedSession {
             case .sendOptions(let options):
                 if case .send(.greeting)? = pending.first { Issue.record("options precede the greeting") }
                 sendsCommitID = options.commitID != nil
-            case .sendInterrupt, .closeIdleConnections: break
+            case .traceDDL where announcesDDL:
+                _ = machine.state.forwarding.ddlAnnounced(
+                    DDLMark(writer: 1, threadID: 7, after: .start, title: "ALTER TABLE t")
+                )
+            case .sendInterrupt, .closeIdleConnections, .traceDDL, .permitDDL: break
             case .connect where fault == .unreachable || !node.knowsMaster:
                 pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
