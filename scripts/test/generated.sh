@@ -8,6 +8,7 @@ export PYTHONPATH=$root/Tests:$root/Tests/Support
 case " $* " in *" --help "* | *" -h "*) exec python3 -B -m Generated --help ;; esac
 # With a given binary, nothing is compiled. The root of scripts/test/debian13.sh already has these packages.
 if [ -n "${DDBNODE:-}" ]; then packages=(mariadb-server-core mariadb-client mariadb-backup); fi
-packages+=(python3)
+# The oracle `sessions` needs a login plugin of the full server package.
+packages+=(python3 mariadb-server)
 need_binary >&2
 exec python3 -B -m Generated "$@"

@@ -182,7 +182,7 @@ import SystemIO
 
     package func prepareDatabase(_ done: @escaping @LoopActor (StepResult) -> Void) { done(.succeeded) }
     package func applyingStarted(ready: @escaping @LoopActor () -> Void) { ready() }
-    package func databaseDiverged(_ reason: String) { failTakeover(reason) }
+    package func databaseDiverged(_ reason: String, hasValidLog: Bool) { failTakeover(reason) }
     /// The fitness check notices a failure.
     package func applierChecked(_ failure: ApplyFailure?) {}
 

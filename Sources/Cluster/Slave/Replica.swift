@@ -86,7 +86,7 @@ import Telemetry
         }
         positionPoll.onWaitBegan = { [weak window] in window?.update() }
         binlog.isApplyingBulkChange = { [weak window] in window?.heldSequence(by: .bulkChange) != nil }
-        binlog.onForeignWrite = { [weak self] in self?.owner?.databaseDiverged($0) }
+        binlog.onForeignWrite = { [weak self] in self?.owner?.databaseDiverged($0, hasValidLog: false) }
         binlogServer.onBulkChange = { [weak bulkChanges] in bulkChanges?.examine($0) }
         binlogServer.onShapeCheck = { [weak shapes] in shapes?.examine($0) }
         binlogServer.onSchemaChanges = context.database.schema.willApply
@@ -296,7 +296,8 @@ import Telemetry
         case .resetJournal(let position): resetJournal(after: position)
         case .startApplier(let repaired, let replacedData):
             startApplier(repairingPositionTo: repaired, replacedData: replacedData)
-        case .reportDivergence(let reason): owner?.databaseDiverged(reason)
+        case .reportDivergence(let reason): owner?.databaseDiverged(reason, hasValidLog: false)
+        case .reportCrashDoubt(let reason): owner?.databaseDiverged(reason, hasValidLog: true)
         case .reconciliationEnded(let failure?, isRepeated: true):
             context.log.error("the journal and the database could not be reconciled", ["error": "\(failure)"])
         case .reconciliationEnded(let failure?, isRepeated: false): onReconciled.take()?(.failure(failure))

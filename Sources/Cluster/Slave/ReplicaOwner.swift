@@ -13,7 +13,9 @@ package import ReplicationLog
     /// Called after each check of the replica threads, with the reason why they do not apply, if there is one.
     func applierChecked(_ failure: ApplyFailure?)
     /// Called when the database has transactions outside the cluster's log.
-    func databaseDiverged(_ reason: String)
+    ///
+    /// - Parameter hasValidLog: whether the journal is certain to be free of them.
+    func databaseDiverged(_ reason: String, hasValidLog: Bool)
     func journalChanged(_ change: JournalChange)
 }
 

@@ -16,7 +16,7 @@ extension SlaveRole: SnapshotJoiner {
         // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges
         // from its own.
         if snapshot.hasDiverged, link.isJoined {
-            if !mayBeNeededForTakeover { snapshot.beginForcedSnapshot() }
+            if !mayBeNeededForTakeover { snapshot.beginForcedSnapshot(logStart: journal.index.startsAfter ?? .start) }
             return
         }
         guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.hasHeartbeatOnLink else { return }
@@ -31,8 +31,8 @@ extension SlaveRole: SnapshotJoiner {
         )
     }
 
-    /// An elected node donates only once a majority holds its log. A forced snapshot ends this node's acknowledgements,
-    /// so it must come later.
+    /// An elected node donates only once a majority holds its log. A forced snapshot may end this node's
+    /// acknowledgements, so it must come later.
     private var mayBeNeededForTakeover: Bool {
         switch link.state {
         case .connecting, .receiving, .away:

@@ -125,13 +125,13 @@ import Telemetry
     }
 
     /// Schedules a rebuild, because the database contains transactions that the cluster does not have.
-    package func databaseDiverged(_ why: String) {
+    package func databaseDiverged(_ why: String, hasValidLog: Bool = false) {
         context.log.logAndAudit(
             "this node's database parted from the cluster; it is built again from a snapshot",
             ["why": why],
             as: .error
         )
-        snapshot.databaseDiverged(why)
+        snapshot.databaseDiverged(why, hasValidLog: hasValidLog)
         considerSnapshot()
     }
 

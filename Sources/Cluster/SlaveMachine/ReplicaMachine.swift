@@ -59,6 +59,8 @@ package struct ReplicaMachine: Sendable {
         case startApplier(repairsPositionTo: Position?, replacedData: Bool)
         /// The database has transactions outside the cluster's log, and must be replaced.
         case reportDivergence(String)
+        /// The database may have a change that no log has, and must be replaced. The journal stays valid.
+        case reportCrashDoubt(String)
         case reconciliationEnded(failure: StepFailure?, isRepeated: Bool)
         case applyLimitMoved
         /// Make the database's commits durable, and call `flushed`.
@@ -145,7 +147,7 @@ package struct ReplicaMachine: Sendable {
         guard step == .readingPositions else { return [] }
         if let reason = crashDifference(view) {
             // An elected node ships its log, and then hands over.
-            return duty == .following ? diverge(reason) : stepFailed(StepFailure(reason))
+            return (duty == .following ? [.reportCrashDoubt(reason)] : []) + stepFailed(StepFailure(reason))
         }
         guard positions.hasOwnTail, view.isDatabasePrivate else { return repairBinlog(positions, view) }
         advance(to: .findingForeignWrite(positions))

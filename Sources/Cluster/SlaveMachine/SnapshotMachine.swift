@@ -86,14 +86,20 @@ package struct SnapshotMachine: Sendable {
         case abandoned(String)
     }
 
+    private struct Divergence {
+        let reason: String
+        /// Whether only the database is in doubt, so that the node can go on acknowledging.
+        let hasValidLog: Bool
+    }
+
     private static let delayAfterGivingUpMs: Int = 60_000
     private static let sitesWaitMsMax: Int = 10_000
 
     package private(set) var phase: Phase = .idle
     /// The reason why the last snapshot has failed, or why none can be taken.
     package private(set) var failureReason: String?
-    /// The reason why the database has diverged from the cluster's log. It lasts until a snapshot is installed.
-    private var divergence: String?
+    /// It is set from when the database has diverged from the cluster's log until a snapshot is installed.
+    private var divergence: Divergence?
     /// Whether an operator has asked for the next or the queued snapshot, which then waits for no turn.
     private var skipsQueue: Bool = false
     private var earliestStartMs: Int = 0
@@ -145,12 +151,18 @@ package struct SnapshotMachine: Sendable {
 
     /// The database has transactions that the cluster's log lacks, so only a snapshot can repair it. Every fetch that
     /// begins from now on asks the master.
-    package mutating func databaseDiverged(_ reason: String) { divergence = reason }
+    package mutating func databaseDiverged(_ reason: String, hasValidLog: Bool = false) {
+        guard !hasValidLog || divergence == nil else { return }
+        divergence = Divergence(reason: reason, hasValidLog: hasValidLog)
+    }
 
     /// Call this once the master is reachable.
-    package mutating func beginForcedSnapshot(nowMs: Int) -> [Action] {
+    ///
+    /// - Parameter logStart: the position after which the node's log begins.
+    package mutating func beginForcedSnapshot(logStart: Position = .start, nowMs: Int) -> [Action] {
         guard let divergence, phase == .idle else { return [] }
-        return begin(.newLog, reason: divergence, nowMs: nowMs)
+        let purpose: Purpose = divergence.hasValidLog ? .rebuild(Rebuild(floor: logStart, after: nil)) : .newLog
+        return begin(purpose, reason: divergence.reason, nowMs: nowMs)
     }
 
     /// Returns no action if no rebuild can begin now.
@@ -221,9 +233,10 @@ package struct SnapshotMachine: Sendable {
 
     private mutating func enqueue(_ purpose: Purpose, reason: String?, _ view: SnapshotView) -> [Action] {
         phase = .queued(purpose, reason: reason, sinceMs: view.nowMs)
-        // During a rebuild, the node's acknowledgements still count, unless it has diverged meanwhile. Any other link
-        // is stuck, and must be reopened before the master's grant can arrive.
-        let keepsReceiving: Bool = hasConsistentLog(isLogEndKnown: view.isLogEndKnown) && !hasDiverged
+        // During a rebuild, the node's acknowledgements still count, unless its log has diverged meanwhile. Any
+        // other link is stuck, and must be reopened before the master's grant can arrive.
+        let keepsReceiving: Bool =
+            hasConsistentLog(isLogEndKnown: view.isLogEndKnown) && divergence?.hasValidLog != false
         // A reopened link has no turn yet, so the next tick decides about that.
         return keepsReceiving ? fetchIfItsTurn(view) : [.suspendLink, .tick(afterMs: 0)]
     }

@@ -64,8 +64,14 @@ package import SlaveMachine
 
     // MARK: Events
 
-    package func databaseDiverged(_ reason: String) { machine.databaseDiverged(reason) }
-    package func beginForcedSnapshot() { perform(machine.beginForcedSnapshot(nowMs: EventLoop.nowMs())) }
+    package func databaseDiverged(_ reason: String, hasValidLog: Bool) {
+        machine.databaseDiverged(reason, hasValidLog: hasValidLog)
+    }
+
+    package func beginForcedSnapshot(logStart: Position) {
+        perform(machine.beginForcedSnapshot(logStart: logStart, nowMs: EventLoop.nowMs()))
+    }
+
     package func applyFailureCleared() { perform(machine.applyFailureCleared()) }
     package func clearRetryDelay() { machine.clearRetryDelay() }
     package func skipQueue() { machine.skipQueue() }

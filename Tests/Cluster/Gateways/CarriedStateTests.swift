@@ -66,6 +66,26 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a value that a view has drawn is reported as lost`() throws {
+            let view = ["CREATE SEQUENCE s", "CREATE VIEW drawing AS SELECT NEXTVAL(s) AS n"]
+            try Cluster.runWithGateway(Self.schema + view) { cluster, sessions in
+                let driver = try sessions("SELECT * FROM drawing")
+                try cluster.switchOver(to: cluster.slave(1))
+                try driver.refused(1105, "SELECT LASTVAL(s)")
+            }
+        }
+
+        @Test func `a rolled-back write leaves no table map for another session to log`() throws {
+            let drawing = ["CREATE SEQUENCE s", "CREATE TABLE drawing (n INT DEFAULT NEXTVAL(s))", "DO NEXTVAL(s)"]
+            try Cluster.runWithGateway(Self.schema + drawing) { cluster, sessions in
+                _ = try (0..<4).map { _ in try sessions("BEGIN", "INSERT INTO drawing VALUES ()", "ROLLBACK") }
+                try sessions("DROP TABLE drawing").run("DROP SEQUENCE s")
+                _ = try (0..<8).map { _ in try sessions("INSERT INTO m VALUES (1)") }
+                try cluster.requireWellAndSameEverywhere()
+                for slave in cluster.slaves { #expect(!slave.logText.contains("replica threads stopped")) }
+            }
+        }
+
         @Test func `a query in flight runs again, whatever its table's engine and triggers are`() throws {
             let trigger = [
                 "CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 1",

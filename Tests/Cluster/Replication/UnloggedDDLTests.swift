@@ -120,6 +120,29 @@ extension LongTier {
             }
         }
 
+        @Test func `a former master that may differ from its log keeps the quorum while it is rebuilt`() throws {
+            try run { cluster in
+                let former = cluster.master
+                let sessions = try beginBlockedDDL(on: former)
+                try former.killDatabase()
+                former.kill()
+                withExtendedLifetime(sessions) {}
+                let leader = try cluster.waitForLeader()
+                try leader.connect().ok("INSERT INTO d.t VALUES (1)")
+                let third = try #require(cluster.nodes.first { $0 !== former && $0 !== leader })
+                third.kill()
+                // This commit blocks a snapshot until the former master has acknowledged it.
+                let writer = try leader.connect()
+                try writer.send("INSERT INTO d.t VALUES (2)\n")
+                try former.launch()
+                try waitUntil("it is rebuilt", within: 60) { (try? former.root("SELECT COUNT(*) FROM d.t")) == "2" }
+                try former.waitUntilServing()
+                #expect(former.logs("taking a snapshot"))
+                try third.launch()
+                try requireSame(cluster)
+            }
+        }
+
         @Test func `an elected node that may differ from its log waits for a successor, and then serves`() throws {
             try Cluster.run(master: ["failover": #"{"mode": "automatic"}"#]) { cluster in
                 let master = cluster.master

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from ScriptHarness.checks import require, wait
@@ -13,8 +14,8 @@ from .operations import writing
 
 
 def alter_through_failover(rig: Rig, line: str, manual: str) -> None:
-    """A power failure stops the first run. The second goes through a switchover, and its triggers must carry the changes on both sides of it."""
-    options = f"--no-version-check --password {ADMIN_PASSWORD} --chunk-size 500 --sleep 0.3"
+    """The first run is killed. The second goes through a power failure and a switchover, and its triggers must carry all changes."""
+    options = f"--no-version-check --password {ADMIN_PASSWORD} --chunk-size 500 --sleep 0.8"
     command = shlex.split(line.replace("--ask-pass", options).replace("shop", "writer"))
 
     def await_copy() -> None:
@@ -22,18 +23,21 @@ def alter_through_failover(rig: Rig, line: str, manual: str) -> None:
 
     with writing(rig), ThreadPoolExecutor() as pool:
         rig.sql("CREATE TABLE writer.books (id INT PRIMARY KEY); INSERT INTO writer.books SELECT seq FROM writer.seq_1_to_20000")
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as killed:
+            try:
+                await_copy()
+            finally:
+                killed.kill()
+        rig.sql(re.findall(r"(?s)DROP TRIGGER IF EXISTS shop.*?_new;", manual)[0].replace("shop", "writer"))
         tool, master = pool.submit(attempt, *command), rig.master_service()
         await_copy()
-        master.power_off()
         rig.sql("DELETE FROM writer.books WHERE id IN (1, 20000)")
-        require("was not altered" in tool.result()[1], tool.result()[1])
-        rig.sql(re.findall(r"(?s)DROP TRIGGER IF EXISTS shop.*?_new;", manual)[0].replace("shop", "writer"))
+        master.power_off()
+        rig.sql("DELETE FROM writer.books WHERE id IN (2, 19999)")
         master.start()
         rig.wait_until_well()
-        tool = pool.submit(attempt, *command)
-        await_copy()
-        rig.sql("DELETE FROM writer.books WHERE id IN (2, 19999)")
         rig.command("switchover", "--yes")
+        require(not tool.done(), "the tool has ended before the switchover did")
         rig.sql("DELETE FROM writer.books WHERE id IN (3, 19998)")
         require("Successfully altered" in tool.result()[1], tool.result()[1])
     found = rig.sql("SELECT COUNT(*), MIN(id), MAX(id), COUNT(pages) FROM writer.books")
@@ -51,4 +55,4 @@ def run(rig: Rig, _: bool) -> str:
     require(counts.split() == ["20000", "0", "0"], f"the table has {counts}")
     alter_through_failover(rig, lines[0], manual)
     rig.verify()
-    return f"{len(lines)} commands have altered the table, and the first also after a failover and through a switchover"
+    return f"{len(lines)} commands have altered the table, and the first also through a failover and a switchover"

@@ -146,7 +146,7 @@ final class SimulatedDatabase {
             if adopted != tables { report("resumes after \(adopted), but its tables end at \(tables)") }
         case .resetJournal: resetJournal()
         case .startApplier: startApplier()
-        case .reportDivergence(let reason): node.databaseDiverged(reason)
+        case .reportDivergence(let reason), .reportCrashDoubt(let reason): node.databaseDiverged(reason)
         case .reconciliationEnded(let failure, _): if failure == nil { node.applyingStarted() }
         case .applyLimitMoved:
             startIfAllowed()

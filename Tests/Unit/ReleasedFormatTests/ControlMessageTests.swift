@@ -91,7 +91,7 @@ struct ControlMessageTests {
             .vote(
                 VoteRequest(kind: .preVote, epoch: epoch, logEnd: end, stamp: MemberSetStamp(epoch: epoch, version: 1))
             ), .timeoutNow(epoch), .announceHandover(waitedMs: 1, trouble: "t"), .announceLeader(epoch),
-            .memberList("l"), .peerStatus,
+            .memberList("l"), .peerStatus, .announceLockClaims, .lockClaimsSettled(epoch),
             .claim(SplitClaim(epoch: epoch, ageMs: 1, lastWrite: 9, history: history), memberList: "l"),
         ]
         let monitoring: [MonitoringRequest] = [
@@ -134,7 +134,7 @@ struct ControlMessageTests {
             .heartbeat(.init(epoch: 2, knowsMaster: true, electionTimeoutMs: 1000, slot: 1)),
             .members(cluster: "c", addresses: ["u": address]),
             .defaults(version: "v", replay: "all", variables: ["a": "b"]), .kill(request: 1, kill: kill),
-            .renewedKey("k"), .revoked,
+            .renewedKey("k"), .revoked, .lockClaimsSettled(epoch: 2),
         ]
         let nested: [PeerRequest] =
             elections.map { .election($0) } + monitoring.map { .monitoring($0) } + verifying.map { .verify($0) }

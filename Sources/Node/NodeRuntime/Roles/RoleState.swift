@@ -132,7 +132,9 @@ import SystemIO
             guard replica.isLogEndKnown else { return nil }
             // A journal that has not been compared with the database yet may have to be reset, so the node should not
             // campaign with it.
-            let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
+            // A node whose database is unusable or in doubt may still have the best log, or be the only voter.
+            let lacksDatabase: Bool = replica.databaseStartFailure != nil || replica.crashDifference != nil
+            let fits: Bool = replica.isReconciled || replica.isAwaitingInDoubtOutcome || lacksDatabase
             // While failover is paused, only the master that it was paused for campaigns automatically.
             let isPausedForOther: Bool = directory.state.failoverPausedFor.map { $0 != context.id } ?? false
             let mayStand: Bool = context.clusterMayElect && !isPausedForOther

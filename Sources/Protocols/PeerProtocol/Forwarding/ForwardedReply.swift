@@ -326,11 +326,13 @@ extension MasterSessionReport {
             lexicalMode: LexicalMode(forwarded: try reader.integer(UInt8.self))
         )
         guard !reader.unreadBytes.isEmpty else { return }
+        let flags: UInt8 = try reader.integer(UInt8.self)
         var details = Details(
-            hasUncopiedVariables: try reader.integer(UInt8.self) != 0,
+            hasUncopiedVariables: flags & 1 != 0,
             lastInsertID: try reader.integer(UInt64.self),
             settings: []
         )
+        details.mayHaveSequenceValues = flags & 2 != 0
         details.values = PinnedValues(
             unixTimeMicroseconds: try reader.integer(UInt64.self),
             randomSeed: try reader.integer(UInt64.self)
@@ -351,7 +353,7 @@ extension MasterSessionReport {
         bytes.append(littleEndian: pins.rawValue)
         bytes.append(lexicalMode.forwardingByte)
         guard let details else { return }
-        bytes.append(details.hasUncopiedVariables ? 1 : 0)
+        bytes.append((details.hasUncopiedVariables ? 1 : 0) | (details.mayHaveSequenceValues ? 2 : 0))
         bytes.append(littleEndian: details.lastInsertID)
         bytes.append(littleEndian: details.values.unixTimeMicroseconds)
         bytes.append(littleEndian: details.values.randomSeed)

@@ -74,6 +74,8 @@ package struct MasterSessionReport: Equatable {
         package var values: PinnedValues
         package var writes: TransactionWrites?
         package var partialEffects: PartialEffects?
+        /// Whether the session may have drawn from a sequence, even through a view.
+        package var mayHaveSequenceValues: Bool = false
 
         package init(
             hasUncopiedVariables: Bool,

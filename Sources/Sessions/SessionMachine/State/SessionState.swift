@@ -196,6 +196,7 @@ package struct SessionState {
             values: lastPinnedValues
         )
         details.writes = local.transactionWrites
+        details.mayHaveSequenceValues = ownerLevel >= .splitRequests && local.sequenceValues.mayExist
         if hasUnreportedPartialEffects {
             details.partialEffects = .init(database: local.database, lastWrite: Position(local.lastGTID))
         }

@@ -94,6 +94,7 @@ final class DirectExecution: ResultSink {
         guard options.commitID == nil || commitSQL != nil else { return false }
         driver.executionWillBegin(statement)
         connections.beginUse()
+        connections.recordPossibleWrite(statement.classification, on: connection)
         driver.localExecutor.parking.statementWillRun()
         if !reach.isEmpty, environment.role == .master {
             scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace)

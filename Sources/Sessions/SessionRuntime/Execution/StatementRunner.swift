@@ -961,6 +961,7 @@ struct StatementRunner {
     private func recordEffects(of statement: LocalStatement, on connection: MariaDBConnection) {
         let classes = statement.classification.classes
         if statement.classification.transactionVerb == .xa { connection.isReusable = false }
+        connections.recordPossibleWrite(statement.classification, on: connection)
         if classes.contains(.accounts) || classes.contains(.serverAdministration) {
             environment.pool.privilegesChanged()
         }

@@ -270,6 +270,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         let end: ForwardingMachine.ReplyEnd?
         switch part {
         case .sessionState(let report):
+            if report.details?.mayHaveSequenceValues == true {
+                scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)
+            }
             guard let actions = scope.state.forwarding.sessionStateReported(report) else { return protocolViolated() }
             return perform(actions)
         case .sessionBegan(let term): return sessionBegan(in: term)

@@ -85,6 +85,19 @@ struct SnapshotMachineTests {
         #expect(!machine.hasDiverged)
     }
 
+    @Test func `a slave whose database alone is in doubt keeps receiving, until its log diverges too`() {
+        var machine = SnapshotMachine()
+        machine.databaseDiverged("why", hasValidLog: true)
+        _ = machine.beginForcedSnapshot(logStart: at(7), nowMs: 0)
+        #expect(
+            machine.checked(.succeeded, view()) == [.report(.began(reason: "why")), .fetch(from: master, floor: at(7))]
+        )
+        machine.databaseDiverged("its log too")
+        machine.databaseDiverged("why", hasValidLog: true)
+        _ = machine.fetchEnded(.failed("broken"), view())
+        #expect(machine.tick(view(nowMs: 2000)) == [.suspendLink, .tick(afterMs: 0)])
+    }
+
     @Test func `a slave that diverges during a rebuild reopens its link, to learn of the present master`() {
         var machine = fetching()
         machine.databaseDiverged("why")
