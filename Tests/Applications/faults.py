@@ -100,6 +100,9 @@ def lose_site(sites: Sites, dice: random.Random) -> None:
     wait("the sites have met", lambda: all(node.has("members", "1=voter 2=voter 3=voter 4=voter") for node in sites.nodes), 180, 0.5)
     # A returning node cannot tell its master's own writes from those of clients.
     survivor.command("acknowledge", "--yes")
+    # The later epoch has deposed the only voter for a moment. If it was running DDL, its health asks for a switchover.
+    if "may differ from its log" in survivor.status()["health"]:
+        wait("it hands over", lambda: survivor.command("switchover", "--to", 1, "--yes") or True, 120, 1)
     sites.wait_until_well("1=voter 2=voter 3=voter 4=voter")
     return_to_first_site(sites)
 

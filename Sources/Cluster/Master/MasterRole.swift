@@ -398,6 +398,7 @@ import SystemIO
             clusterVersion: clusterVersion
         )
         profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
+        profile.term = term
         profile.verification = delegate.verificationText
         profile.series = context.database.series
         profile.slaveSeries = slaves.profiles.compactMapValues(\.series)

@@ -50,6 +50,7 @@ import SystemIO
         let context = master.context
         var profile = NodeProfile(layout: context.clusterWideServerSettings)
         profile.rebuildTurn = .nobody
+        profile.term = master.term
         profile.series = context.database.series
         profile.configurationFingerprint = context.configurationFingerprint
         machine = SenderMachine(

@@ -51,6 +51,8 @@ package import Telemetry
     package private(set) var failoverTimer: FailoverTimer
     private let startedAtMs: Int = EventLoop.nowMs()
     package private(set) var claimNotices: ClaimNotices = ClaimNotices()
+    /// It is nil if that master has release 0.4.0.
+    package var lastHeardTerm: MasterTerm?
     private var claimExpiry: ClaimExpiry = ClaimExpiry()
     private var isStopped = false
     /// The epoch of the last leader that has asked this node to succeed it.

@@ -281,6 +281,7 @@ import SystemIO
                 lastHeartbeat = heartbeat
                 lastHeartbeatMs = EventLoop.nowMs()
                 hasHeartbeatOnLink = true
+                delegate.elections.lastHeardTerm = masterProfile?.term
                 reportLeaderAlive()
                 reportProgress()
                 follower.perform(action)

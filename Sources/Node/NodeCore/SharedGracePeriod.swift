@@ -14,8 +14,8 @@ package final class SharedGracePeriod: Sendable {
 
     package var isOpen: Bool { isOpenCopy.load(ordering: .acquiring) }
 
-    package func begin(formerWriter: UInt32?) {
-        change { $0 = GracePeriod(formerWriter: formerWriter, nowMs: EventLoop.nowMs()) }
+    package func begin(formerWriter: UInt32?, lastHeardTerm: MasterTerm?) {
+        change { $0 = GracePeriod(formerWriter: formerWriter, lastHeardTerm: lastHeardTerm, nowMs: EventLoop.nowMs()) }
     }
 
     package func check(_ claimants: [GracePeriod.Claimant]) {
@@ -26,7 +26,7 @@ package final class SharedGracePeriod: Sendable {
     package func abandon() { change { $0 = nil } }
 
     package func acceptsClaim(from term: MasterTerm) -> Bool {
-        period.withLock { $0?.acceptsClaim(grantedBy: term.serverID) == true }
+        period.withLock { $0?.acceptsClaim(from: term) == true }
     }
 
     /// - Parameter change: 1 if a request of a replay has begun, -1 if one has ended, and 0 for a new gateway.

@@ -59,6 +59,18 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a transaction from before the database's restart does not return with the next master`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, sessions in
+                let holder = try sessions("BEGIN", Self.lockRow)
+                try cluster.master.connect().ok(".pause")
+                try cluster.master.killDatabase()
+                try waitUntil("another has had the lock") { (try? sessions("BEGIN", Self.lockRow, "COMMIT")) != nil }
+                try cluster.master.connect().ok(".resume")
+                try cluster.changeMaster(by: "switchover")
+                #expect(throws: DriverError.self) { try holder.run("COMMIT") }
+            }
+        }
+
         @Test func `a transaction that was ended in the database does not return with the next master`() throws {
             try Cluster.runWithGateway(Self.schema) { cluster, sessions in
                 let holder = try sessions("BEGIN", Self.lockRow)

@@ -74,6 +74,8 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case lateClaimAccepted = "late-claim-accepted"
     /// A master accepts a claim on the locks of any earlier master.
     case claimSkipsMaster = "claim-skips-master"
+    /// A master accepts a claim from before the former master's restart.
+    case claimOutlivesRestart = "claim-outlives-restart"
     /// A gateway's restart forgets the latest master.
     case gatewayForgetsMaster = "gateway-forgets-master"
 

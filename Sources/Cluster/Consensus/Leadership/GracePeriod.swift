@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// The time after a change of master in which only replays run, so that the former holders of locks get them back
 /// before anybody else. The idea is that of NFS (RFC 8881, section 8.4.2).
 ///
@@ -20,19 +22,27 @@ package struct GracePeriod: Sendable {
 
     package private(set) var isOpen: Bool = true
     private let formerWriter: UInt32?
+    private let lastHeardTerm: MasterTerm?
     private let deadlineMs: Int
     private var quietAtMs: Int
 
-    /// - Parameter formerWriter: the server ID of the log's last entry before this master's marker. A master serves
-    ///   only once its marker is committed, so no other has granted a lock since.
-    package init(formerWriter: UInt32?, nowMs: Int) {
+    /// - Parameters:
+    ///   - formerWriter: the server ID of the log's last entry before this master's marker. A master serves only once
+    ///     its marker is committed, so no other has granted a lock since.
+    ///   - lastHeardTerm: the term of the last master that this node has followed. Without automatic failover, a master
+    ///     restarts under the same server ID.
+    package init(formerWriter: UInt32?, lastHeardTerm: MasterTerm?, nowMs: Int) {
+        self.lastHeardTerm = lastHeardTerm
         self.formerWriter = formerWriter
         deadlineMs = nowMs + Self.limitMs
         quietAtMs = nowMs + Self.firstPauseMs
     }
 
-    /// - Parameter writer: the server ID of the master that has granted the locks.
-    package func acceptsClaim(grantedBy writer: UInt32) -> Bool { isOpen && writer == formerWriter }
+    /// - Parameter term: the one in which the claimant has had its locks.
+    package func acceptsClaim(from term: MasterTerm) -> Bool {
+        let isEarlierRun: Bool = lastHeardTerm?.serverID == term.serverID && lastHeardTerm != term
+        return isOpen && term.serverID == formerWriter && !isEarlierRun
+    }
 
     /// A request of a replay has begun or ended, or a gateway has been admitted.
     package mutating func replaysAdvanced(nowMs: Int) { quietAtMs = max(quietAtMs, nowMs + Self.pauseMs) }

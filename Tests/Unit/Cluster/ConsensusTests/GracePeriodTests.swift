@@ -1,22 +1,30 @@
+import ClusterModel
 import Consensus
 import Testing
 
 struct GracePeriodTests {
+    private func term(_ serverID: UInt32, run: UInt32 = 1) -> MasterTerm { MasterTerm(serverID: serverID, run: run) }
+
+    @Test func `a claim from before the former master's restart is refused`() {
+        let period = GracePeriod(formerWriter: 7, lastHeardTerm: term(7, run: 2), nowMs: 0)
+        #expect(period.acceptsClaim(from: term(7, run: 2)) && !period.acceptsClaim(from: term(7)))
+    }
+
     @Test
     func `the period ends when every claimant has settled, and accepts only claims on the last master until then`() {
-        var period = GracePeriod(formerWriter: 7, nowMs: 0)
+        var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, nowMs: 0)
         period.check([.settled, .reclaiming], isReplayRunning: false, nowMs: 999)
-        #expect(period.acceptsClaim(grantedBy: 7) && !period.acceptsClaim(grantedBy: 6))
+        #expect(period.acceptsClaim(from: term(7)) && !period.acceptsClaim(from: term(6)))
         var late = period
         period.check([.settled, .settled], isReplayRunning: true, nowMs: 999)
         late.check([.reclaiming], isReplayRunning: true, nowMs: 1000)
-        #expect(!period.acceptsClaim(grantedBy: 7) && !late.acceptsClaim(grantedBy: 7))
+        #expect(!period.acceptsClaim(from: term(7)) && !late.acceptsClaim(from: term(7)))
         period.check([.reclaiming], isReplayRunning: true, nowMs: 999)
         #expect(!period.isOpen)
     }
 
     @Test func `a claimant of release 0_4_0 is waited for until replays pause`() {
-        var period = GracePeriod(formerWriter: 7, nowMs: 0)
+        var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, nowMs: 0)
         period.check([.unannounced], isReplayRunning: false, nowMs: 39)
         period.replaysAdvanced(nowMs: 39)
         period.check([.unannounced], isReplayRunning: false, nowMs: 98)
