@@ -10,3 +10,6 @@ package struct MasterTerm: Hashable, Sendable {
     /// The server ID under which the master writes in this term.
     package var serverID: UInt32 { UInt32(rawValue >> 32) }
 }
+
+/// The time that a replay may take after a handover. A switchover waits for a transaction that would need longer.
+package let handoverReplayMsMax: Int = 5000

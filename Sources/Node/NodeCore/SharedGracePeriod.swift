@@ -14,8 +14,15 @@ package final class SharedGracePeriod: Sendable {
 
     package var isOpen: Bool { isOpenCopy.load(ordering: .acquiring) }
 
-    package func begin(formerWriter: UInt32?, lastHeardTerm: MasterTerm?) {
-        change { $0 = GracePeriod(formerWriter: formerWriter, lastHeardTerm: lastHeardTerm, nowMs: EventLoop.nowMs()) }
+    package func begin(formerWriter: UInt32?, lastHeardTerm: MasterTerm?, isHandover: Bool) {
+        change {
+            $0 = GracePeriod(
+                formerWriter: formerWriter,
+                lastHeardTerm: lastHeardTerm,
+                isHandover: isHandover,
+                nowMs: EventLoop.nowMs()
+            )
+        }
     }
 
     package func check(_ claimants: [GracePeriod.Claimant]) {

@@ -74,6 +74,9 @@ package final class ClientSession: IterationEndWork {
     package var isDriver: Bool { scope.state.isDriverClient }
     var gateway: AdmittedGateway? { scope.gateway }
     var report: SessionReport { SessionReport(scope: scope) }
+    var lastingWork: LastingWork? {
+        report.lastingWork(holdsServerLocks: statementDriver.localExecutor.connectionFacts.holdsServerLocks)
+    }
     var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 

@@ -40,9 +40,10 @@ package struct SessionReport {
         return Activity(id: scope.clientSessionID ?? scope.id, user: user, statement: statement)
     }
 
-    var lastingWork: LastingWork? {
+    /// - Parameter holdsServerLocks: whether the session has a lock such as that of FLUSH TABLES WITH READ LOCK.
+    func lastingWork(holdsServerLocks: Bool) -> LastingWork? {
         let isSnapshot: Bool = scope.localState.isInSnapshot
-        guard isSnapshot || scope.localPins.contains(.tableLocks) else { return nil }
+        guard isSnapshot || holdsServerLocks || scope.localPins.contains(.tableLocks) else { return nil }
         return LastingWork(isSnapshot ? .snapshot : .tableLocks, name: user, activity: activity.description)
     }
 
@@ -57,7 +58,8 @@ package struct SessionReport {
         if !kinds.isEmpty { return recordEnd(losing: kinds, "its state is lost") }
         guard case .node(let code) = error.code else { return }
         let isInDoubt: Bool = code == .connectionLost && !error.isRolledBack
-        recordEnd(losing: [isInDoubt ? .statement : .master], "no master could serve it", why: error.codeAndMessage)
+        let reason: String = isInDoubt ? "its last work may have taken effect" : "no master could serve it"
+        recordEnd(losing: [isInDoubt ? .statement : .master], reason, why: error.codeAndMessage)
     }
 
     func recordEnd(losing kinds: [StateKind], _ reason: String, why: String = "-") {

@@ -122,6 +122,36 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a forced switchover names a global read lock, and cuts a snapshot whose query runs`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, sessions in
+                let dump = try sessions("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+                try dump.send("SELECT REPEAT('x', 1000) FROM seq_1_to_1000000")
+                let locker = try sessions("FLUSH TABLES WITH READ LOCK")
+                let forced = ddbnode("switchover \(cluster.master.data) --force --yes")
+                #expect(forced.code == 0 && forced.output.contains("snapshot:"), "\(forced.output)")
+                #expect(forced.output.contains("table-locks:"), "\(forced.output)")
+                withExtendedLifetime((dump, locker)) {}
+            }
+        }
+
+        @Test func `a switchover fails no replay that is slow, and names only the one that is too slow`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, sessions in
+                let holder = try sessions("BEGIN", "UPDATE t SET v = 1 WHERE id = 1", "DO SLEEP(1.5)")
+                let slowest = try sessions(
+                    "BEGIN",
+                    "INSERT INTO t VALUES (2, 2)",
+                    "DO SLEEP(5.1)",
+                    "SELECT 1 FROM DUAL"
+                )
+                let refused = ddbnode("switchover \(cluster.master.data) --yes")
+                #expect(refused.output.contains(/ms 1 transactions .*FROM DUAL/), "\(refused.output)")
+                try slowest.run("COMMIT")
+                try cluster.changeMaster(by: "switchover")
+                try holder.run("COMMIT")
+                #expect(try holder.run("SELECT SUM(v) FROM t") == ["3"])
+            }
+        }
+
         @Test func `doctor names the sessions that a failover would end, and their node logs and counts them`() throws {
             try Cluster.runWithSchema(Self.schema, ["http": #"{"listen": "127.0.0.1:0"}"#]) { cluster in
                 let node = cluster.slave(1)

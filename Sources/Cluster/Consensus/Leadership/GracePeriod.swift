@@ -16,6 +16,8 @@ package struct GracePeriod: Sendable {
     }
 
     package static let limitMs: Int = 1000
+    /// A replay counts as advancing for this time after a request.
+    private static let stallMs: Int = 250
     /// Sessions that wait for a master find it within this time.
     private static let firstPauseMs: Int = 40
     private static let pauseMs: Int = 60
@@ -24,6 +26,8 @@ package struct GracePeriod: Sendable {
     private let formerWriter: UInt32?
     private let lastHeardTerm: MasterTerm?
     private let deadlineMs: Int
+    private let lastDeadlineMs: Int
+    private var stalledAtMs: Int = 0
     private var quietAtMs: Int
 
     /// - Parameters:
@@ -31,10 +35,13 @@ package struct GracePeriod: Sendable {
     ///     its marker is committed, so no other has granted a lock since.
     ///   - lastHeardTerm: the term of the last master that this node has followed. Without automatic failover, a master
     ///     restarts under the same server ID.
-    package init(formerWriter: UInt32?, lastHeardTerm: MasterTerm?, nowMs: Int) {
+    ///   - isHandover: whether the former master has stepped down for this one. That must not fail a replay that is
+    ///     only slow, so the period lasts longer while replays advance.
+    package init(formerWriter: UInt32?, lastHeardTerm: MasterTerm?, isHandover: Bool = false, nowMs: Int) {
         self.lastHeardTerm = lastHeardTerm
         self.formerWriter = formerWriter
         deadlineMs = nowMs + Self.limitMs
+        lastDeadlineMs = nowMs + (isHandover ? handoverReplayMsMax : Self.limitMs)
         quietAtMs = nowMs + Self.firstPauseMs
     }
 
@@ -45,13 +52,17 @@ package struct GracePeriod: Sendable {
     }
 
     /// A request of a replay has begun or ended, or a gateway has been admitted.
-    package mutating func replaysAdvanced(nowMs: Int) { quietAtMs = max(quietAtMs, nowMs + Self.pauseMs) }
+    package mutating func replaysAdvanced(nowMs: Int) {
+        quietAtMs = max(quietAtMs, nowMs + Self.pauseMs)
+        stalledAtMs = nowMs + Self.stallMs
+    }
 
     /// Call this every few milliseconds with the claimants that are connected.
     package mutating func check(_ claimants: [Claimant], isReplayRunning: Bool, nowMs: Int) {
         let isQuiet: Bool = nowMs >= quietAtMs && !isReplayRunning
         let haveSettled: Bool = claimants.allSatisfy { $0 == .settled || $0 == .unannounced && isQuiet }
-        if haveSettled || nowMs >= deadlineMs { isOpen = false }
+        let isAdvancing: Bool = isReplayRunning || nowMs < stalledAtMs
+        if haveSettled || nowMs >= (isAdvancing ? lastDeadlineMs : deadlineMs) { isOpen = false }
     }
 }
 

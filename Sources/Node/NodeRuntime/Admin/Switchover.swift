@@ -128,7 +128,10 @@ import SessionRuntime
             )
         }
         if let lateEvents, !lateEvents.isEmpty { return finish(.failure(.wouldCut(lateEvents, afterMs: elapsedMs))) }
-        let listed: String = activeWork.prefix(Self.sessionsListedMax).map(\.activity.description).joined(
+        // The others are waited for only because of these.
+        let fixed: [ActiveWork] = activeWork.filter { !$0.isReplayable }
+        let obstacles: [ActiveWork] = fixed.isEmpty ? activeWork : fixed
+        let listed: String = obstacles.prefix(Self.sessionsListedMax).map(\.activity.description).joined(
             separator: "; "
         )
         if let trouble = node.context.probe.healthProblem, !activeWork.isEmpty {
@@ -141,7 +144,7 @@ import SessionRuntime
             activeWork.isEmpty
             ? "node \(target.id) did not catch up"
             : """
-            \(activeWork.count) transactions or writes stayed open on this master (\(listed)): end them, or KILL their \
+            \(obstacles.count) transactions or writes stayed open on this master (\(listed)): end them, or KILL their \
             sessions, and try again
             """
         finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))

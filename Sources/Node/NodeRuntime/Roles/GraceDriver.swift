@@ -31,7 +31,11 @@ import SessionRuntime
     /// Call this in the turn of the loop in which the node has become master, so that no statement comes first.
     func begin() {
         guard node.context.settings.failover.replay != .off else { return }
-        period.begin(formerWriter: master.formerWriter, lastHeardTerm: node.elections.lastHeardTerm)
+        period.begin(
+            formerWriter: master.formerWriter,
+            lastHeardTerm: node.elections.lastHeardTerm,
+            isHandover: node.elections.wasChosen
+        )
         node.clients.whenClaimsSettled { [self] in own = .settled }
         scheduleCheck()
     }

@@ -90,7 +90,8 @@ package struct ReplayMachine {
 
     /// Whether the transaction could be replayed if its master were replaced at this moment.
     package var canSurviveSwitchover: Bool {
-        record?.holdsNamedLocks == false && (request == nil || !hasExecuted || isRequestRepeatable)
+        guard let record, record.durationMs < handoverReplayMsMax else { return false }
+        return !record.holdsNamedLocks && (request == nil || !hasExecuted || isRequestRepeatable)
     }
 
     /// Whether the transaction has locks on a former master, for which the new master's grace period should wait.
@@ -150,6 +151,14 @@ package struct ReplayMachine {
         hasExecuted = true
         if case .running = phase, record?.isNew == true { record?.masterGeneration = masterGeneration }
         if case .replaying(index: 0) = phase { record?.masterGeneration = masterGeneration }
+    }
+
+    /// Call this before `statementEnded`. A replay does not repeat the wait for a named lock.
+    package mutating func statementTook(milliseconds: Int) {
+        guard case .running = phase, statement?.classification.sessionFacts.contains(.advisoryLock) == false else {
+            return
+        }
+        record?.durationMs += milliseconds
     }
 
     package mutating func lastLockReleaseBegan() { if case .running = phase { record?.holdsNamedLocks = false } }

@@ -55,6 +55,8 @@ package struct TransactionRecord {
     /// The term in which the transaction last ran whole. It is nil if a slave's database ran it.
     var term: MasterTerm?
     var isForfeited: Bool = false
+    /// The time for which its statements have run.
+    var durationMs: Int = 0
     /// Whether a plain read may take row locks too.
     var isSerializable: Bool = false
     private(set) var entries: [Entry] = []

@@ -174,7 +174,7 @@ import Telemetry
     }
 
     package func findLastingWork(_ done: @escaping @LoopActor ([LastingWork]) -> Void) {
-        collectFromAllLoops({ $0.sessions.values.compactMap(\.report.lastingWork) }) { done($0.flatMap(\.self)) }
+        collectFromAllLoops({ $0.sessions.values.compactMap(\.lastingWork) }) { done($0.flatMap(\.self)) }
     }
 
     /// Finds the sessions of gateways and slaves that a failover would end.

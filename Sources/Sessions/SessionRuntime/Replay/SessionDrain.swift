@@ -72,7 +72,9 @@ final class SessionDrain {
         {
             return ActiveWork(activity, isReplayable: true)
         }
-        let canMove: Bool = canMove
+        // The switchover has waited for snapshots already, and one whose rows a slow client reads is never idle.
+        let isCutSnapshot: Bool = scope.localState.isInSnapshot && !scope.localState.hasWritten && !isWriting
+        let canMove: Bool = canMove || isCutSnapshot && !holdsNamedLocks && !scope.localState.mayHaveRoutineState
         if holdsMovable, canMove {
             scope.state.holdForSwitchover()
             return nil

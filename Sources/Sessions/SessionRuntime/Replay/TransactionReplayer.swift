@@ -11,6 +11,7 @@ final class TransactionReplayer {
     private unowned let driver: StatementDriver
     private var machine = ReplayMachine()
     private var timer: TimerID?
+    private var executionBeganAtMs: Int?
     /// The statement at which a replay has arrived, which explains its failure.
     private var lastReplayed: MeasuredStatement?
 
@@ -52,12 +53,18 @@ final class TransactionReplayer {
 
     func lastLockReleaseBegan() { machine.lastLockReleaseBegan() }
 
-    func executionBegan() { machine.executionBegan(masterGeneration: environment.conditions.masterGeneration) }
+    func executionBegan() {
+        executionBeganAtMs = isRecording ? EventLoop.nowMs() : nil
+        machine.executionBegan(masterGeneration: environment.conditions.masterGeneration)
+    }
 
     /// Returns true if the statement's reply is complete. Otherwise the replayer answers the request later.
     func statementEnded() -> Bool {
         let summary = scope.replies.takeSummary()
         scope.replies.isMuted = false
+        if let beganAtMs = executionBeganAtMs.take() {
+            machine.statementTook(milliseconds: EventLoop.nowMs() - beganAtMs)
+        }
         let actions = inPlace(&scope.state) {
             machine.statementEnded(summary, $0.lastPinnedValues, $0, environment.conditions, nowMs: EventLoop.nowMs())
         }

@@ -23,6 +23,20 @@ struct GracePeriodTests {
         #expect(!period.isOpen)
     }
 
+    @Test func `after a handover, only a replay that advances extends the period, and only to its limit`() {
+        var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, isHandover: true, nowMs: 0)
+        var silent = period
+        silent.check([.reclaiming], isReplayRunning: false, nowMs: 1000)
+        period.replaysAdvanced(nowMs: 990)
+        period.check([.reclaiming], isReplayRunning: false, nowMs: 1200)
+        var stalled = period
+        stalled.check([.reclaiming], isReplayRunning: false, nowMs: 1240)
+        period.check([.reclaiming], isReplayRunning: true, nowMs: 4999)
+        #expect(period.isOpen && !silent.isOpen && !stalled.isOpen)
+        period.check([.reclaiming], isReplayRunning: true, nowMs: 5000)
+        #expect(!period.isOpen)
+    }
+
     @Test func `a claimant of release 0_4_0 is waited for until replays pause`() {
         var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, nowMs: 0)
         period.check([.unannounced], isReplayRunning: false, nowMs: 39)
