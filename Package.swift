@@ -198,6 +198,7 @@ let product: [Target] = [
     module(
         "Sources/Control/Monitoring",
         [
+            "CurlClient",
             "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase",
             "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
             "SessionRuntime", "SystemIO", "Telemetry",
@@ -340,7 +341,8 @@ let product: [Target] = [
     module(
         "Sources/Storage/BackupRepository",
         [
-            "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CCurl", "CZstd", "ClusterModel", "Digests",
+            "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CZstd", "ClusterModel", "CurlClient",
+            "Digests",
             "JSONCoding", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
         ]
     ),
@@ -378,6 +380,7 @@ let product: [Target] = [
 
     pure("Sources/Model/ClusterModel", ["ByteCoding"], settings: simulated),
 
+    module("Sources/Platform/CurlClient", ["CCurl"]),
     module("Sources/Platform/Digests", ["ByteCoding", "COpenSSL", "CXXHash", "CZlib"]),
     module("Sources/Platform/EventLoop", ["ByteCoding", "CSystem", "HeapModule", "SystemIO"]),
     module("Sources/Platform/NodeConfig", ["ByteCoding", "ClusterModel", "JSONCoding", "SystemIO"]),

@@ -65,6 +65,7 @@ struct DDBNode: ParsableCommand {
                 name: "Setup",
                 subcommands: [
                     DemoCommand.self, InitCommand.self, JoinCommand.self, TokenCommand.self, GatewayCommand.self,
+                    AlarmsCommand.self,
                     CheckConfig.self,
                 ]
             ),

@@ -11,7 +11,7 @@ struct GatewayCommand: ParsableCommand {
         commandName: "gateway",
         abstract: "Manage the keys and the accounts of gateways, and let one replace a server.",
         discussion: "ddbnode join --gateway sets up a gateway, and ddbnode status lists those that run.",
-        subcommands: [Key.self, Revoke.self, Allow.self, TakeOver.self]
+        subcommands: [Key.self, Revoke.self, Allow.self, TakeOver.self, Dismiss.self]
     )
 
     struct Allow: ParsableCommand {
@@ -92,6 +92,36 @@ struct GatewayCommand: ParsableCommand {
                 )
                 takeover.serverAddress = serverAddress
                 if undo { try takeover.undo() } else { try takeover.run() }
+                return 0
+            }
+        }
+    }
+
+    struct Dismiss: ParsableCommand {
+        static let configuration: CommandConfiguration = CommandConfiguration(
+            abstract: "Stop reporting a gateway that is gone for good.",
+            usage: "ddbnode gateway dismiss [<node>] (<name> | --all) [<options>]"
+        )
+
+        @Argument(
+            help: ArgumentHelp(
+                "The node to connect to (default: this machine's), then the gateway's name, address or key.",
+                valueName: "node"
+            )
+        )
+        var words: [String] = []
+        @Flag(help: "Dismiss every missing gateway.") var all: Bool = false
+        @OptionGroup var cluster: ClusterOptions
+
+        func validate() throws {
+            guard (all ? 0...1 : 1...2).contains(words.count) else {
+                throw ValidationError("Give one gateway, as ddbnode status names it, or --all.")
+            }
+        }
+
+        func run() throws {
+            try cluster.run(at: try words.dropLast(all ? 0 : 1).first.map(parseEndpoint)) { client, terminal in
+                try AlarmClient(client, terminal).dismissGateways(all ? nil : words.last)
                 return 0
             }
         }

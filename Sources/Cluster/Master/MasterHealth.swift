@@ -39,6 +39,7 @@ struct MasterHealth {
             let stale: String = StaleMembers(memberSet: memberSet, slaves: slaves).hint(for: slave.id)
             return "\(who) is \(slave.state)\(remedy)\(stale)"
         }
+        guard slaves.first(where: { $0.member.id == slave.id })?.hasPlannedLag != true else { return nil }
         return slave.lagMs.flatMap { $0 > NodeStatus.healthyLagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
     }
 

@@ -363,6 +363,7 @@ import SystemIO
             hasManualFailover: profile?.hasManualFailover == true,
             applyFailureReason: applyFailureReason,
             reportedProblem: reportedProblem,
+            hasPlannedLag: profile?.hasPlannedLag == true,
             isInPreferredSite: profile?.isInPreferredSite == true,
             series: profile?.series,
             isDifferent: differing.contains(member.id)

@@ -14,6 +14,7 @@ struct SlaveSummary {
     var hasManualFailover: Bool = false
     var applyFailureReason: String?
     var reportedProblem: String?
+    var hasPlannedLag: Bool = false
     var isInPreferredSite: Bool = false
     var series: ServerSeries?
     /// Whether a comparison has found it to differ from the master.

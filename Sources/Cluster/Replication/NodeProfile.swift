@@ -70,6 +70,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var hasJournalFiles: Bool = false
     /// Whether a slave tells a new master when its sessions have claimed their locks. Release 0.4.0 does not.
     package var announcesClaims: Bool = false
+    /// Whether a pause for routine work explains a slave's lag.
+    package var hasPlannedLag: Bool = false
     /// A master's present term. Release 0.4.0 sends none.
     package var term: MasterTerm?
     /// Whether a slave asks to be a voter.
@@ -108,6 +110,7 @@ package struct NodeProfile: Equatable, Sendable {
             case "journal": hasJournalFiles = value == "yes"
             case "claims": announcesClaims = value == "yes"
             case "term": term = UInt64(value).map(MasterTerm.init(rawValue:))
+            case "lag": hasPlannedLag = value == "planned"
             case "votes": wantsVote = value != "no"
             case "site": isInPreferredSite = value == "preferred"
             case "series": series = ServerSeries(version: value)
@@ -133,7 +136,8 @@ package struct NodeProfile: Equatable, Sendable {
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"],
             ["site", isInPreferredSite ? "preferred" : nil], ["journal", hasJournalFiles ? "yes" : nil],
             ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
-            ["claims", announcesClaims ? "yes" : nil], ["term", term.map { "\($0.rawValue)" }],
+            ["claims", announcesClaims ? "yes" : nil], ["lag", hasPlannedLag ? "planned" : nil],
+            ["term", term.map { "\($0.rawValue)" }],
         ]
         return fixed.filter { !$0.contains(nil) }
             + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }

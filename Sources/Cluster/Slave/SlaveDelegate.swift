@@ -28,6 +28,7 @@ import Telemetry
     var differencesText: String? { get }
 
     var mismatchedTable: String? { get }
+    var hasPlannedLag: Bool { get }
 
     /// Installs a member list received over the leader's link.
     func install(members text: String, isFromMaster: Bool)
@@ -62,6 +63,7 @@ extension SlaveDelegate {
         profile.definitionCursor =
             context.isWitness ? nil : context.database.schema.shared.definitionChanges.cursor.description
         profile.mismatchedTable = mismatchedTable
+        profile.hasPlannedLag = hasPlannedLag
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         profile.configurationFingerprint = context.configurationFingerprint

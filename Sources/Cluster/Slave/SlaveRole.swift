@@ -36,6 +36,7 @@ import Telemetry
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var stalenessTracker = StalenessTracker()
     private var backlog = Backlog()
+    private var plannedLag: PlannedLag = PlannedLag()
     /// The applied position at the last tick, and the last time that the database advanced or had nothing to apply.
     private var lastApplyProgress = (position: Position.start, sinceMs: EventLoop.nowMs())
     package let writeRefusal: ReplyError? = nil
@@ -216,6 +217,11 @@ import Telemetry
         let applied = context.appliedPosition.value
         let hasWork = isDatabaseUp && applied < replica.highestApplicablePosition && !replica.applyHold.isPaused
         if applied != lastApplyProgress.position || !hasWork { lastApplyProgress = (applied, EventLoop.nowMs()) }
+        plannedLag.check(
+            isPaused: isPausedOnPurpose,
+            isBehind: lagMs(told: nil).map { $0 > 500 } ?? true,
+            nowMs: EventLoop.nowMs()
+        )
         replica.purgeAppliedJournal()
         replica.omitBinlogIfUnused()
         if case .receiving = link.state, replica.isReconciled { snapshot.replicationContinued() }
@@ -242,6 +248,14 @@ import Telemetry
     package func lagMs(told: Int?) -> Int? {
         guard context.appliedPosition.value < masterPosition else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickIntervalMs) }
+    }
+
+    private var isPausedOnPurpose: Bool { replica.isBeingCopied || replica.applyHold.isPaused }
+
+    package var hasPlannedLag: Bool {
+        var now: PlannedLag = plannedLag
+        now.check(isPaused: isPausedOnPurpose, isBehind: true, nowMs: EventLoop.nowMs())
+        return now.isExpected(nowMs: EventLoop.nowMs())
     }
 
     /// A message if this node cannot be elected because it lost part of its log; otherwise nil.

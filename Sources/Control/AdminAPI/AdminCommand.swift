@@ -118,7 +118,11 @@ package enum AdminCommand: Equatable, Sendable {
 
     /// Whether the answer can take longer than a few seconds.
     package var mayTakeLong: Bool {
-        if case .config(let request)? = request { request != .get } else { auditText != nil || self == .inspect }
+        switch request {
+        case .config(let request)?: request != .get
+        case .alarms?: true
+        default: auditText != nil || self == .inspect
+        }
     }
 
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.

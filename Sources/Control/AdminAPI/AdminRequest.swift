@@ -16,6 +16,8 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     /// It can contain the source's password.
     case importing(ImportRequest)
     case rotate(RotationAction, secret: String?)
+    /// It can contain the receiver's addresses.
+    case alarms(AlarmRequest)
 
     /// The audit log gets no secrets, and nothing about a request that only reads.
     package var auditText: String? {
@@ -24,6 +26,7 @@ package enum AdminRequest: Equatable, Codable, Sendable {
             .backup(.archiveEnd):
             nil
         case .config(let request): request.auditText
+        case .alarms(let request): request.auditText
         case .backup(let request): "backup \(request.action.rawValue)"
         case .importing(let request): "import \(request.action.rawValue)"
         case .rotate(let action, _): "rotate \(action.rawValue)"

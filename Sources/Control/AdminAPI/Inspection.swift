@@ -19,6 +19,8 @@ package struct Inspection: Equatable, Sendable {
         case divergingTableCount = "tables.diverging"
         /// The revision of the node's copy of the cluster's configuration.
         case configurationVersion = "configuration.version"
+        /// It is 1 if the node has a webhook or `events.command`, and otherwise 0.
+        case alarms
     }
 
     /// The groups of facts whose names vary. The name follows the group and a dot.

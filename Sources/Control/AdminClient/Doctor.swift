@@ -53,12 +53,16 @@ package struct Doctor {
             reportPath.map {
                 ["The support bundle is in \($0). It names hosts, tables and accounts, and has no secrets or rows."]
             } ?? []
+        // A team may watch the cluster with Prometheus, so this is no finding.
+        let hasNoAlarms: Bool = cluster.master.flatMap { inspections[$0.id]?[.alarms] } == 0
+        let notes: [String] =
+            hasNoAlarms ? ["The cluster sends no alarms. Unless a monitor watches it, run ddbnode alarms enable."] : []
+        let remarks: [String] = cluster.siteLosses.map(\.sentence) + notes + [total] + written
         terminal.result(
-            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + cluster.siteLosses.map(\.sentence) + [total]
-                + written,
+            findings.flatMap { [$0.message, "  Fix: " + $0.fix, ""] } + remarks,
             json: .object([
                 ("findings", findingsJSON), ("report", .text(reportPath)),
-                ("sites", .list(cluster.siteLosses.map(\.json))),
+                ("sites", .list(cluster.siteLosses.map(\.json))), ("notes", .list(notes.map { .text($0) })),
             ])
         )
         return findings.isEmpty ? 0 : 1

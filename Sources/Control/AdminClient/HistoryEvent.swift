@@ -10,6 +10,8 @@ struct HistoryEvent: Equatable {
     let summary: String?
     /// A JSON object.
     private let details: String
+    /// A node of release 0.4.0 reports none.
+    private let severity: String?
 
     static func all(from client: ClusterClient) throws(CommandFailure) -> [HistoryEvent] {
         try client.request(".history").rows.decode(HistoryEvent.init)
@@ -22,6 +24,7 @@ struct HistoryEvent: Equatable {
         name = row.optionalText()
         summary = row.optionalText()
         details = row.text()
+        severity = row.fieldCount > 5 ? row.optionalText() : nil
     }
 
     var json: JSON {
@@ -31,6 +34,7 @@ struct HistoryEvent: Equatable {
         return .object([
             ("time", .text(time)), ("node", JSON(inferredFrom: node)), ("event", .text(name)),
             ("summary", .text(summary)), ("details", .object(members.map { ($0, JSON(inferredFrom: $1)) })),
+            ("severity", .text(severity)),
         ])
     }
 }

@@ -125,7 +125,8 @@ package struct AdminGateway {
     private func authorize(_ request: AdminRequest, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
         switch request {
         case .features: done(nil)
-        case .config(.get), .config(.variable), .config(.history), .rotate(.certificate, _):
+        case .config(.get), .config(.variable), .config(.history), .rotate(.certificate, _), .alarms(.describe(nil)),
+            .alarms(.dismissGateways):
             Privilege.operateCluster.check(client, done: done)
         case .rotate:
             let advice: String =
@@ -139,7 +140,7 @@ package struct AdminGateway {
             )
         // An import creates accounts with any privileges, and a restored table can have any table's rows. The
         // configuration decides about encryption, and about where all data is copied to.
-        case .importing(.start), .importing(.allow), .backup(.restoreTable), .config:
+        case .importing(.start), .importing(.allow), .backup(.restoreTable), .config, .alarms:
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }

@@ -38,7 +38,8 @@ extension Monitor {
                 \(what): \(ms.dividedBy1000Text) s without writes; node \(context.id) is master, since \
                 \(change.cause)
                 """,
-            ]
+            ],
+            as: change.isPlanned ? .notice : .warning
         )
     }
 
@@ -46,7 +47,8 @@ extension Monitor {
         guard let details = JSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil
         else { return }
         let incident: Incident = Incident(time: event.time, node: "\(context.id)", what: event.name, details: details)
-        eventCommand.enqueue(incident)
+        // Alarms have a queue of their own.
+        if Alarm.State(rawValue: event.name) == nil { speaker.hook.enqueue(incident) }
         if event.name == "stopping" { activity.recorder.endStep() }
         if let kind = incident.markKind, monitoredNode.redundancy != nil || kind == .master {
             activity.recorder.mark(kind, incident.summary)
@@ -93,7 +95,8 @@ extension Monitor {
                 unreachableSinceMs[id] = EventLoop.nowMs()
                 context.log.logAndAudit(
                     "a member is away",
-                    ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"]
+                    ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"],
+                    as: .warning
                 )
             }
         }

@@ -23,7 +23,9 @@ package import Telemetry
 
     let context: NodeContext
     unowned let monitoredNode: any MonitoredNode
-    let eventCommand: EventCommand
+    package let speaker: AlarmSpeaker
+    /// The members that have announced a restart: the start of the process that did, and the time of that notice.
+    private var restartNotices: [Int: (startedAtUnixMs: Int, heardAtMs: Int)] = [:]
     /// On a master, the time at which each unreachable member was lost.
     var unreachableSinceMs: [NodeID: Int] = [:]
     var reachableMembers: Set<NodeID> = []
@@ -70,7 +72,15 @@ package import Telemetry
 
     package init(_ context: NodeContext, for host: any MonitoredNode) {
         self.context = context
-        eventCommand = EventCommand(context)
+        speaker = AlarmSpeaker(context.loop, directory: context.directory.path, log: context.log) {
+            context.settings.events
+        } identity: {
+            AlarmSpeaker.Identity(
+                name: "node \(context.id)",
+                nodeID: "\(context.id)",
+                cluster: context.settings.cluster.name
+            )
+        }
         self.monitoredNode = host
     }
 
@@ -81,9 +91,6 @@ package import Telemetry
     }
 
     // MARK: This node
-
-    /// The `health` message about a recent failure of `events.command`, or nil if there was none.
-    package var healthProblem: String? { eventCommand.healthProblem }
 
     private func scheduleTimelineSample() {
         context.loop.after(milliseconds: Timeline.sampleIntervalMs) { [self] in
@@ -113,6 +120,7 @@ package import Telemetry
         metrics.clusterName = settings.cluster.name
         metrics.nodeReport = monitoredNode.report
         metrics.nodeCounters = context.counters
+        metrics.nodeCounters.eventCommandFailures = speaker.hookFailureCount
         metrics.startedAtUnixMs = startedAtUnixMs
         metrics.loopCounters = monitoredNode.clients.meters.map { ($0.name, $0.meter.counters) }
         if let present = monitoredNode.redundancy?.reachableNodes.map(\.id) {
@@ -159,12 +167,32 @@ package import Telemetry
         case .sessions: monitoredNode.clients.listSessions { done(.rows($0)) }
         case .pause(let master): done(monitoredNode.storePauseState(pausedFor: master) ? .rows([]) : nil)
         case .acknowledge: done((try? CutOffAlarm(context).acknowledge()).map { .rows($0 ? [["acknowledged"]] : []) })
+        case .restarting(let startedAtUnixMs):
+            if let id = Int(asker) { restartNotices[id] = (startedAtUnixMs, EventLoop.nowMs()) }
+            done(.rows([]))
         case .incident(let time, let what, let details):
             guard var fields = JSON.members(of: Array(details.utf8)) else { return done(nil) }
             fields[Incident.originNodeKey] = asker
             AuditLog.shared.addEvent(what, fields.sorted { $0.key < $1.key }.map { ($0, $1) }, at: time)
             done(.rows([]))
         }
+    }
+
+    // MARK: Restarts
+
+    /// Lets the other nodes hold their alarms about this one back.
+    package func announceRestart() {
+        queryAllMembers(.restarting(startedAtUnixMs: monitoredNode.report.startedAtUnixMs ?? 0)) { _ in }
+    }
+
+    package var awaitsRestart: Bool { !restartNotices.isEmpty }
+
+    /// Returns the restarts that are still in progress, and forgets the others.
+    package func restarts(in summary: ClusterSummary) -> [Int: Int] {
+        let recent = restartNotices.filter { EventLoop.nowMs() - $0.value.heardAtMs < ClusterSummary.restartHoldMs }
+        let unfinished: [Int: Int] = summary.unfinished(recent.mapValues(\.startedAtUnixMs))
+        restartNotices = recent.filter { unfinished[$0.key] != nil }
+        return unfinished
     }
 
     // MARK: Other nodes

@@ -6,14 +6,17 @@ package import JSONCoding
 package struct ClusterSummary: Sendable {
     package enum HealthLevel: String, Sendable { case well, warning, critical }
 
+    /// The phrase follows "node N".
+    typealias Condition = (kind: ProblemKind, phrase: String)
+
     /// Replication lag and an unresponsive database are reported as problems once they exceed these thresholds.
     private static let lagThresholdMs = 750
     private static let silenceThresholdMs = 750
 
     private let clusterName: String
-    private let memberSet: MemberSet
-    private let sites: SiteMap
-    private let localReport: NodeReport
+    let memberSet: MemberSet
+    let sites: SiteMap
+    let localReport: NodeReport
     private let reports: [NodeReport]
 
     /// - Parameter others: the reports of the other nodes that responded.
@@ -32,16 +35,16 @@ package struct ClusterSummary: Sendable {
     }
 
     /// The master's report. A deposed master may still claim the role, so the claim with the highest epoch is used.
-    private var masterReport: NodeReport? { reports.filter(\.isMaster).max { $0.epoch < $1.epoch } }
-    private var memberIDs: [Int] { Set(memberSet.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
-    private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
+    var masterReport: NodeReport? { reports.filter(\.isMaster).max { $0.epoch < $1.epoch } }
+    var memberIDs: [Int] { Set(memberSet.members.map { Int($0.id.rawValue) } + [localReport.id]).sorted() }
+    func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
     private func isLinked(_ id: Int) -> Bool {
         masterReport?.linkedNodeIDs.split(separator: " ").contains("\(id)") == true
     }
 
     /// A node can have the list without itself before a master has refused it.
-    private var isRemoved: Bool {
+    var isRemoved: Bool {
         localReport.state == .removed
             || memberSet.isKnown && !memberSet.members.contains { $0.id.rawValue == localReport.id }
     }
@@ -100,23 +103,42 @@ package struct ClusterSummary: Sendable {
 
     /// Returns the node's problem as a phrase that follows "node N", or nil if it has none.
     package func problem(of id: Int) -> String? {
+        if let condition = condition(of: id) { return condition.phrase }
+        if report(id)?.isFailoverPaused == true { return "has failover paused" }
+        return report(id)?.healthProblems.isEmpty == false ? "needs attention" : nil
+    }
+
+    /// Returns the reason why the node does not do its share of the work, if it does not.
+    func condition(of id: Int) -> Condition? {
         guard let node = report(id) else {
-            return isLinked(id) ? "follows the master, but does not answer node \(localReport.id)" : "does not answer"
+            let linked: String = "follows the master, but does not answer node \(localReport.id)"
+            return (.nodeUnreachable, isLinked(id) ? linked : "does not answer")
         }
-        if node.state == .removed || id == localReport.id && isRemoved { return "was removed from the cluster" }
-        if node.state == .copy { return "is only a copy" }
-        if node.state == .diskStalled { return "has a disk that completes no write" }
-        if node.state == .takingOver { return "takes over as master" }
-        if node.state == .takingSnapshot { return "is being built from a snapshot" }
-        if node.databaseUnresponsiveMs > Self.silenceThresholdMs { return "has a database that does not answer" }
-        if !node.isDatabaseHealthy, !node.isWitness { return "has no working database (\(node.state))" }
-        if !node.isMaster, !node.isInContactWithMaster { return "hears no master" }
-        if !node.state.isWorking { return "is in the state \(node.state)" }
-        if !node.isServing { return "serves no clients" }
-        if let lag = node.lagMs, lag > Self.lagThresholdMs { return "is \(max(1, lag / 1000)) s behind the master" }
-        if node.lagMs == nil, !node.isMaster, !node.isWitness { return "is behind the master since its start" }
-        if node.isFailoverPaused { return "has failover paused" }
-        return node.healthProblems.isEmpty ? nil : "needs attention"
+        if node.state == .removed || id == localReport.id && isRemoved {
+            return (.nodeDisconnected, "was removed from the cluster")
+        }
+        if node.state == .copy { return (.nodeDisconnected, "is only a copy") }
+        if node.state == .diskStalled { return (.diskFailed, "has a disk that completes no write") }
+        if node.state == .takingOver { return (.nodeDisconnected, "takes over as master") }
+        if node.state == .takingSnapshot { return (.snapshot, "is being built from a snapshot") }
+        if node.databaseUnresponsiveMs > Self.silenceThresholdMs {
+            return (.databaseDown, "has a database that does not answer")
+        }
+        let isDisk: Bool = node.state == .diskFull || node.state == .journalFailed
+        if !node.isDatabaseHealthy, !node.isWitness {
+            return (isDisk ? .diskFailed : .databaseDown, "has no working database (\(node.state))")
+        }
+        if !node.isMaster, !node.isInContactWithMaster {
+            return (isDisk ? .diskFailed : .nodeDisconnected, "hears no master")
+        }
+        if !node.state.isWorking {
+            return (isDisk ? .diskFailed : .replicationStopped, "is in the state \(node.state)")
+        }
+        if !node.isServing { return (.databaseDown, "serves no clients") }
+        guard !node.isMaster, !node.isWitness else { return nil }
+        guard let lagMs = node.lagMs else { return (.lag, "is behind the master since its start") }
+        guard lagMs > Self.lagThresholdMs, node.hasPlannedLag != true else { return nil }
+        return (.lag, "is \(max(1, lagMs / 1000)) s behind the master")
     }
 
     package var overview: ClusterOverview {

@@ -60,6 +60,9 @@ package enum EventSentences {
         "configuration reloaded":
             "The node reloaded its configuration[, and changed {changed}].[ A restart will change {need_restart}.]",
         "a gateway has received a key": "A gateway has received the key {key}.",
+        "a gateway has vanished": "The {gateway} has vanished.",
+        "a gateway is back": "The {gateway} is back.",
+        "a gateway has stopped": "The {gateway} has stopped in order.",
         "the cluster's secret was changed": "The cluster's secret was changed.",
         "the certificate was changed": "The node has a new certificate, which expires in {days_left} days.",
         "a client was disconnected whose certificate counts no more":

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 package import JSONCoding
 
 /// An event from a node's audit log.
@@ -14,11 +14,13 @@ package struct Incident: Hashable, Sendable {
     package let time: String
     package let node: String
     package let eventName: String
+    package let severity: EventSeverity
     package let details: [String: String]
 
     package init(time: String, node: String, what: String, details: [String: String]) {
         var details = details
         self.node = details.removeValue(forKey: Self.originNodeKey) ?? node
+        severity = details.removeValue(forKey: EventSeverity.key).flatMap(EventSeverity.init) ?? .info
         self.time = time
         self.eventName = what
         self.details = details
@@ -44,6 +46,7 @@ package struct Incident: Hashable, Sendable {
         .object([
             ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(eventName)),
             ("summary", .text(summary)), ("details", .object(sortedDetails.map { ($0, .text($1)) })),
+            ("severity", .text(severity.rawValue)),
         ])
     }
 
@@ -61,13 +64,13 @@ package struct Incident: Hashable, Sendable {
 
     package static func historyJSON(_ incidents: [Incident]) -> JSON { .list(history(incidents).map { $0.json($1) }) }
 
-    package static let columnNames: [String] = ["time", "node", "event", "summary", "details"]
+    package static let columnNames: [String] = ["time", "node", "event", "summary", "details", "severity"]
 
     package static func historyRows(_ incidents: [Incident]) -> [[String?]] {
         history(incidents).map { incident, summary in
             [
                 incident.time, incident.node, incident.eventName, summary,
-                JSON.object(incident.sortedDetails.map { ($0, .text($1)) }).encodedText,
+                JSON.object(incident.sortedDetails.map { ($0, .text($1)) }).encodedText, incident.severity.rawValue,
             ]
         }
     }

@@ -10,8 +10,10 @@ package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     package static let switchoverPatience: Feature = Feature(rawValue: "switchover-patience")
     /// A gateway tells a new master when its sessions have claimed their locks.
     package static let lockClaims: Feature = Feature(rawValue: "lock-claims")
+    /// The node or gateway sends alarms to the cluster's webhook. A gateway also says when it stops.
+    package static let alarms: Feature = Feature(rawValue: "alarms")
     /// The features of this release.
-    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience, lockClaims]
+    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience, lockClaims, alarms]
 
     package let rawValue: String
 

@@ -21,10 +21,7 @@ package struct NodeStatus: Hashable, Sendable {
     package var keepsUp: Bool { lagMs.map { $0 <= Self.healthyLagMsMax } ?? false }
 
     /// A message for the operator if the node is not working normally or lags too far, and otherwise nil.
-    package var healthProblem: String? {
-        guard state.isWorking else { return "Node \(id) at \(address) is \(state)." }
-        return lagMs.flatMap { $0 > Self.healthyLagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
-    }
+    package var healthProblem: String? { state.isWorking ? nil : "Node \(id) at \(address) is \(state)." }
 
     /// Whether the node was elected and does not serve yet. It may be waiting for a majority to hold its log.
     package var isInTakeover: Bool { role == .master && (state == .takingOver || state == .applyFailed) }

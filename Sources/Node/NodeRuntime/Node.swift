@@ -92,8 +92,11 @@ import TableChecksums
         reporter,
         gateways,
         configurationFollower,
-        configurationLeader
+        configurationLeader,
+        alarms
     )
+    private lazy var gatewayWatch: GatewayWatch = GatewayWatch(self, gateways, configurationLeader)
+    private lazy var alarms: NodeAlarms = NodeAlarms(self, reporter, gateways, gatewayWatch, configurationLeader)
     private(set) lazy var importKeeper: ImportKeeper = ImportKeeper(
         context,
         duty: { [unowned self] in database.settingsDuty },
@@ -111,6 +114,7 @@ import TableChecksums
         changes.failoverPause,
         leaderSearch,
         gateways,
+        gatewayWatch,
         seriesHandover
     )
     private(set) lazy var peers: PeerService = PeerService(self, members, admin, gateways)
@@ -170,6 +174,7 @@ import TableChecksums
     func start(in process: any NodeProcess) {
         self.process = process
         monitor.startMonitoring()
+        alarms.start()
         configuration.reportStart()
         roleController.start()
         scheduleFastTick()
@@ -345,6 +350,7 @@ extension Node: MasterDelegate {
     var transactionIDs: any TransactionIDKeeper { clientAccess.outcomeMaintenance }
     var clusterProblem: String? { reporter.health.problem }
     var localProblem: String? { reporter.localProblem }
+    var hasPlannedLag: Bool { roles.current.slave?.hasPlannedLag == true }
     var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }
     var serverID: UInt32 { roles.serverID }
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }

@@ -42,6 +42,7 @@ import Telemetry
     private let failoverPause: FailoverPause
     private let leaderSearch: LeaderSearch
     private let gateways: GatewayService
+    private let gatewayWatch: GatewayWatch
     private let context: NodeContext
     private static let slowFailoverMs: Int = 5000
 
@@ -56,6 +57,7 @@ import Telemetry
         _ failoverPause: FailoverPause,
         _ leaderSearch: LeaderSearch,
         _ gateways: GatewayService,
+        _ gatewayWatch: GatewayWatch,
         _ seriesHandover: OlderSeriesHandover
     ) {
         self.seriesHandover = seriesHandover
@@ -65,6 +67,7 @@ import Telemetry
         self.failoverPause = failoverPause
         self.leaderSearch = leaderSearch
         self.gateways = gateways
+        self.gatewayWatch = gatewayWatch
         context = node.context
     }
 
@@ -229,7 +232,7 @@ import Telemetry
 
     var health: Health {
         if let refusal = absenceError { return .problem("Not serving: \(refusal.messageText).") }
-        let own = roleIndependentProblems
+        let own: [String] = roleIndependentProblems.map(\.text)
         let role = roleHealth
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
         return all.isEmpty ? role : .problem(all.joined(separator: " "))
@@ -237,39 +240,42 @@ import Telemetry
 
     /// The problems of this node alone, which it reports to its master.
     var localProblem: String? {
-        let all = roleIndependentProblems + [roles.current.slave?.logLossMessage].compactMap { $0 }
+        let all: [String] = localProblems.map(\.text)
         return all.isEmpty ? nil : all.joined(separator: " ")
     }
 
-    /// Each problem is written in whole sentences.
-    private var roleIndependentProblems: [String] {
+    private var localProblems: [HealthProblem] {
+        roleIndependentProblems + HealthProblem.list([(.logLost, roles.current.slave?.logLossMessage)])
+    }
+
+    private var roleIndependentProblems: [HealthProblem] {
         // A node that hears a forced master and does not follow it finds no master, but must not advise a second forced
         // promotion.
-        let masterSearch: String? =
-            node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem ?? leaderSearch.healthProblem
-        let cluster: [String?] = [
-            membership.duplicateClusterProblem, node.copyGuard.healthProblem, node.configuration.secretProblem,
-            clients.sharedState.shortageMessage, node.splitClaimant.healthProblem, masterSearch,
-            seriesHandover.healthProblem, clients.sharedState.watchdog.healthProblem,
-        ]
-        let services: [String?] = [
-            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure,
-            AuditLog.slowQueryLog.writeFailure, CutOffAlarm(context).healthProblem, node.monitor.healthProblem,
-            httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
-            node.monitor.activity.blocking?.sentence,
-        ]
-        let rest: [String?] = [
-            isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
-            isFailoverPaused ? "Automatic failover is paused: run .resume." : nil,
-            roles.isMaster && !settings.failover.votes
-                ? """
-                This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it \
-                vote.
-                """
-                : nil,
-        ]
-        let drift: [String?] = supervisor.driftMonitor.healthProblems
-        return (cluster + drift + services + supervisor.healthProblems + rest).compactMap { $0 }
+        let split: String? = node.splitResponder.droppedWitnessProblem ?? node.splitResponder.healthProblem
+        let cluster: [HealthProblem] = HealthProblem.list([
+            (.splitBrain, membership.duplicateClusterProblem), (.nodeCopy, node.copyGuard.healthProblem),
+            (.credentials, node.configuration.secretProblem), (.resources, clients.sharedState.shortageMessage),
+            (.splitBrain, node.splitClaimant.healthProblem), (.splitBrain, split),
+            (.noMaster, split == nil ? leaderSearch.healthProblem : nil), (.series, seriesHandover.healthProblem),
+            (.hungLoop, clients.sharedState.watchdog.healthProblem),
+        ])
+        let services: [HealthProblem] = HealthProblem.list([
+            (.nodesDiffer, node.verifier.differencesMessage), (.certificate, context.certificateProblem),
+            (.logFile, AuditLog.shared.writeFailure), (.logFile, AuditLog.slowQueryLog.writeFailure),
+            (.writesCutOff, CutOffAlarm(context).healthProblem), (.delivery, node.monitor.speaker.healthProblem),
+            (.nodeSettings, httpProblem), (.importFailed, node.importKeeper.healthProblem),
+            (.backup, node.backup.healthProblem), (.blocking, node.monitor.activity.blocking?.sentence),
+        ])
+        let unwantedVote: String =
+            "This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it vote."
+        let rest: [HealthProblem] = HealthProblem.list([
+            (.firstStart, isFirstStartPending ? "The first-start scripts have not finished." : nil),
+            (.diskLow, diskWarning),
+            (.failoverPaused, isFailoverPaused ? "Automatic failover is paused: run .resume." : nil),
+            (.nodeSettings, roles.isMaster && !settings.failover.votes ? unwantedVote : nil),
+        ])
+        let database: [HealthProblem] = supervisor.driftMonitor.healthProblems + services + supervisor.healthProblems
+        return cluster + database + rest + gatewayWatch.problems
     }
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.
@@ -343,7 +349,8 @@ extension NodeReporter: MonitoredNode {
         report.startedAtUnixMs = startedAtUnixMs
         report.hasHealthProblem = health.problem != nil
         report.healthText = health.text
-        report.healthProblems = localProblem ?? ""
+        report.problems = localProblems
+        report.healthProblems = (report.problems ?? []).map(\.text).joined(separator: " ")
         report.progressText = progressMessage
         report.appliedPosition = "\(context.appliedPosition.value)"
         report.clientCount = clients.sharedState.slots.clientCount
@@ -381,6 +388,7 @@ extension NodeReporter: MonitoredNode {
                 ) : 0
         }
         if let slave = roles.current.slave, report.isServing {
+            report.hasPlannedLag = slave.hasPlannedLag
             report.isSynchronous = report.isInContactWithMaster && slave.isSynchronous
             (report.lagMs, report.lagBytes) =
                 report.isInContactWithMaster

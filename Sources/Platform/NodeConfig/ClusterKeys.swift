@@ -18,6 +18,9 @@ package enum ClusterKeys {
     package static let votes: String = "failover.votes"
     package static let whenUnavailable: String = "failover.whenUnavailable"
     package static let preferredSite: String = "failover.preferredSite"
+    /// The master keeps these records for its successor. Release 0.4.0 ignores unknown keys only under this prefix.
+    package static let knownGateways: String = NodeEntry.prefix + "all.gateways"
+    package static let raisedAlarms: String = NodeEntry.prefix + "all.alarms"
 
     /// The keys that say how to reach the repository. They apply together or not at all. For a file, the cluster stores
     /// the contents.
@@ -48,7 +51,7 @@ package enum ClusterKeys {
         shutdown.drainMs log.level
         session.ddlAttemptMs session.ddlGraceMs log.planMs
         log.auditBytesMax log.slowMs events.timeoutMs backup.schedule backup.keep backup.verifySchedule \
-        failover.whenUnavailable
+        failover.whenUnavailable events.alarmsOnly events.alarmDelayMs
         """
     )
 
@@ -127,7 +130,8 @@ package enum ClusterKeys {
 
     /// Whether a change of the key can alter the settings of a node.
     package static func affectsSettings(_ key: String, of node: String) -> Bool {
-        key != UpgradeRecord.key && !key.hasPrefix(NodeEntry.prefix) || key == NodeEntry.votes.key(of: node)
+        let isRecord: Bool = [UpgradeRecord.key, AlarmReceiver.key].contains(key) || key.hasPrefix(NodeEntry.prefix)
+        return !isRecord || key == NodeEntry.votes.key(of: node)
     }
 
     package static func unknownKeyMessage(_ key: String) -> String? {

@@ -99,9 +99,13 @@ package struct HTTPSettings: Sendable, Equatable {
 
 /// Settings for the hook that runs on audit events.
 package struct EventSettings: Sendable, Equatable {
+    package static let defaultAlarmDelayMs: Int = 10_000
+
     /// The program and its arguments. Empty disables the hook.
     package var hookCommand: [String] = []
     package var hookTimeoutMs = 10_000
+    package var passesOnlyAlarms: Bool = false
+    package var alarmDelayMs: Int = EventSettings.defaultAlarmDelayMs
 }
 
 package enum ListenMode: Sendable, Equatable {

@@ -831,6 +831,20 @@ extension SettingKey {
             reloadable: true,
             "The time after which `events.command` is killed."
         ),
+        SettingKey(
+            "events.alarmsOnly",
+            \.events.passesOnlyAlarms,
+            .boolean,
+            reloadable: true,
+            "Whether `events.command` runs only for [alarms](Alarms.md) and their recoveries."
+        ),
+        SettingKey(
+            "events.alarmDelayMs",
+            \.events.alarmDelayMs,
+            .integer(1000...3_600_000),
+            reloadable: true,
+            "How long a problem must last before its alarm, and must be gone before its recovery."
+        ),
     ]
 
     private static let backupKeys: [SettingKey] = [

@@ -118,7 +118,7 @@ extension SettingsDraft {
         "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops",
         "limits.connectionsMax", "limits.lineBytes", "limits.pipelinedRequests", "limits.idleMs",
         "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs", "failover.replay",
-        "failover.whenUnavailable", "shutdown.", "log.level", "log.format",
+        "failover.whenUnavailable", "shutdown.", "events.", "log.level", "log.format",
     ]
 
     /// Other keys cause only a warning, because an image may set them for its nodes.

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import JSONCoding
 package import Logging
@@ -8,7 +9,7 @@ import TextProtocol
 package struct NodeLog: Sendable {
     package typealias Fields = KeyValuePairs<String, String>
 
-    package enum Severity { case notice, warning, error }
+    package enum Weight { case notice, warning, error }
 
     private struct Line {
         let level: Logger.Level
@@ -58,15 +59,20 @@ package struct NodeLog: Sendable {
     package func logAndAudit(
         _ explanation: String,
         _ fields: Fields = [:],
-        as weight: Severity = .notice,
+        as weight: Weight = .notice,
         isUnprivileged: Bool = false
     ) {
+        var details: [(String, String)] = fields.map { ($0.key, $0.value) }
         switch weight {
         case .notice: notice(explanation, fields)
-        case .warning: warning(explanation, fields)
-        case .error: error(explanation, fields)
+        case .warning:
+            warning(explanation, fields)
+            details.append((EventSeverity.key, EventSeverity.warning.rawValue))
+        case .error:
+            error(explanation, fields)
+            details.append((EventSeverity.key, EventSeverity.critical.rawValue))
         }
-        AuditLog.shared.addEvent(explanation, fields.map { ($0.key, $0.value) }, isUnprivileged: isUnprivileged)
+        AuditLog.shared.addEvent(explanation, details, isUnprivileged: isUnprivileged)
     }
 
     private func log(_ level: Logger.Level, _ explanation: @autoclosure () -> String, _ fields: Fields) {

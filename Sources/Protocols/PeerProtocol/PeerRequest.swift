@@ -140,6 +140,8 @@ package enum MonitoringRequest: Equatable, Codable, Sendable {
     case acknowledge
     /// An event for the receiver's audit log. The details are JSON.
     case incident(time: String, what: String, details: String)
+    /// The sender restarts on an operator's command. The time is that of its present process's start.
+    case restarting(startedAtUnixMs: Int)
 
     package static let digestsMax = 200
 }

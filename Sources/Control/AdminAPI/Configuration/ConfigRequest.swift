@@ -19,7 +19,9 @@ package enum ConfigRequest: Equatable, Codable, Sendable {
 
     var auditText: String? {
         func text(_ values: [String: String?], _ isBackupAccess: Bool) -> String {
-            let listed: [String] = values.sorted { $0.key < $1.key }.map { $0 + ($1.map { "=" + $0 } ?? " (unset)") }
+            let listed: [String] = values.sorted { $0.key < $1.key }.map { key, value in
+                key + (value.map { key == AlarmReceiver.key ? "" : "=" + $0 } ?? " (unset)")
+            }
             return isBackupAccess ? "config set-backup" : "config set " + listed.joined(separator: ", ").prefix(500)
         }
         switch self {

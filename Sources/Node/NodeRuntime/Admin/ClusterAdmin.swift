@@ -30,6 +30,7 @@ import Telemetry
     private let changes: MasterChanges
     private let reporter: NodeReporter
     private let gateways: GatewayService
+    private let alarms: NodeAlarms
     let follower: ConfigurationFollower
     let leader: ConfigurationLeader
     /// The running verifications, by client number.
@@ -42,8 +43,10 @@ import Telemetry
         _ reporter: NodeReporter,
         _ gateways: GatewayService,
         _ follower: ConfigurationFollower,
-        _ leader: ConfigurationLeader
+        _ leader: ConfigurationLeader,
+        _ alarms: NodeAlarms
     ) {
+        self.alarms = alarms
         self.follower = follower
         self.leader = leader
         self.node = node
@@ -191,6 +194,7 @@ import Telemetry
                     )
                 )
             )
+        case .alarms(let request): try alarms.perform(request, by: sender.auditName) { done($0.map { .control($0) }) }
         case .config(let request):
             if case .check = request { follower.forbidRestart() }
             let commands: ConfigRequestHandler = ConfigRequestHandler(

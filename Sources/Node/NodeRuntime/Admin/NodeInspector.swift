@@ -134,6 +134,7 @@ import SystemIO
             "events.command": !settings.events.hookCommand.isEmpty,
             ClusterKeys.repository: settings.backup.repository != nil,
         ]
+        facts[.alarms] = context.alarmReceiver != nil || !settings.events.hookCommand.isEmpty ? 1 : 0
         for (key, isPresent) in features where isPresent { facts[.feature, key] = "setting" }
         return facts
     }

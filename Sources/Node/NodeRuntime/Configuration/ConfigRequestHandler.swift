@@ -8,6 +8,7 @@ import Consensus
 import DataDirectory
 import Dispatch
 import EventLoop
+import JSONCoding
 import LocalDatabase
 import NodeConfig
 import NodeCore
@@ -63,6 +64,9 @@ import SystemIO
             let reason: String? =
                 if NodeEntry.votes.node(in: key) != nil {
                     ["true", "false", nil].contains(value) ? nil : "\(key) must be true or false"
+                } else if key == AlarmReceiver.key {
+                    value.map { JSON.decode($0.utf8, as: AlarmReceiver.self)?.isValid == true } ?? true
+                        ? ClusterKeys.formProblem(of: key, value: value) : "\(key) is set with ddbnode alarms enable"
                 } else if key == UpgradeRecord.key || change.isBackupAccess && ClusterKeys.backupAccess.contains(key)
                     || key == ClusterKeys.repository && value == nil
                 {

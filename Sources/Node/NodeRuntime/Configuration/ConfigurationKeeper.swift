@@ -242,21 +242,21 @@ import Telemetry
             to: new.settings
         )
         let changed: String = AdminResult.commaSeparated(difference.changed)
-        let fixed: String = AdminResult.commaSeparated(difference.fixed)
         NodeLog.setLevel(new.settings.log.level.loggerLevel)
         AuditLog.shared.setSizeLimit(bytesMax: new.settings.log.auditBytesMax)
         apply(new.settings)
         warnAboutRefusals(new.refusals.filter { wanted.refusals[$0.key] != $0.value })
         wanted = new
         summarize(reloadError: nil)
-        context.log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
-        // The running database may still take the cluster's options, and `status` names those that it does not.
-        if replacesSecret
-            ? !difference.fixed.isEmpty : difference.fixed.contains(where: { $0 != SettingKey.optionsPath })
-        {
-            context.log.warning("these changes need a restart", ["keys": fixed])
+        // The running database may have taken options, or may still take the cluster's. `status` names the others.
+        let hasPendingOption: Bool = report.keys(in: .pending).contains { ClusterKeys.option(in: $0) != nil }
+        let pending: [String] = difference.fixed.filter {
+            $0 != SettingKey.optionsPath || replacesSecret && hasPendingOption
         }
-        return .reloaded(changed: difference.changed, needRestart: difference.fixed)
+        let fixed: String = AdminResult.commaSeparated(pending)
+        context.log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
+        if !pending.isEmpty { context.log.warning("these changes need a restart", ["keys": fixed]) }
+        return .reloaded(changed: difference.changed, needRestart: pending)
     }
 
     private func refuseReload(_ problems: String) -> ReplyError {

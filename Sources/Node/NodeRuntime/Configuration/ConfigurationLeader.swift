@@ -52,6 +52,17 @@ import PeerTransport
         amend { labels.isEmpty ? $0 : $0.setting(labels, author: "node") }
     }
 
+    /// Whether this node leads, and has the latest document of any former master.
+    var isReady: Bool {
+        followRole()
+        return writer?.isReady == true
+    }
+
+    /// Stores a record of the master's own. Call it again to retry.
+    func publish(_ key: String, _ value: String?) {
+        if context.clusterConfiguration[key] != value { amend { $0.setting([key: value], author: "node") } }
+    }
+
     // MARK: Requests
 
     func change(_ change: ConfigChange, by author: String, done: @escaping Done) throws(ReplyError) {
@@ -70,10 +81,12 @@ import PeerTransport
         }
         let record: [ClusterConfiguration.Change] = change.values.sorted { $0.key < $1.key }.compactMap { key, value in
             let former: String? = node.configuration.report[key]?.clusterValue ?? context.clusterConfiguration[key]
+            let isHidden: Bool = ClusterKeys.isFile(key) || key == AlarmReceiver.key
             let shown: (String?) -> String? = {
-                ClusterKeys.isFile(key) || isSecretOption(key, value: $0 ?? "") ? $0.map { _ in "(hidden)" } : $0
+                isHidden || isSecretOption(key, value: $0 ?? "") ? $0.map { _ in "(hidden)" } : $0
             }
-            let command: String = change.isBackupAccess ? "backup enable" : value == nil ? "config unset" : "config set"
+            var command: String = change.isBackupAccess ? "backup enable" : value == nil ? "config unset" : "config set"
+            if key == AlarmReceiver.key { command = value == nil ? "alarms disable" : "alarms enable" }
             return value == former || key == UpgradeRecord.key
                 ? nil
                 : ClusterConfiguration.Change(

@@ -12,6 +12,7 @@ import NodeLogging
 import PeerTransport
 import ReplicationLog
 import SessionRuntime
+import Telemetry
 
 /// Brings the database from "accepts connections" to "serves clients", each time that it comes up.
 ///
@@ -84,13 +85,18 @@ import SessionRuntime
         }
         return blockingError.map { node.roles.current.activeRole?.notReady ?? $0 }
     }
-    var healthProblems: [String?] {
-        [
-            ownTablesProblem, sandboxProblem, tableCheck.healthProblem, schemaProblem, globals.healthProblem,
-            node.clientAccess.defaultsProblem,
+    var healthProblems: [HealthProblem] {
+        let own: [HealthProblem] = HealthProblem.list([
+            (.databaseSettings, ownTablesProblem), (.nodeSettings, sandboxProblem),
+            (.dataAtRisk, tableCheck.healthProblem),
+            (.databaseSettings, schemaProblem), (.databaseSettings, globals.healthProblem),
+            (.databaseSettings, node.clientAccess.defaultsProblem),
+        ])
+        guard node.roles.isMaster else { return own }
+        let risks: [String?] = [
+            crashProblem, database.sequenceProblem, cascadeCheck.problem, memoryTables.healthProblem,
         ]
-            + (node.roles.isMaster
-                ? [crashProblem, database.sequenceProblem, cascadeCheck.problem, memoryTables.healthProblem] : [])
+        return own + HealthProblem.list(risks.map { (.dataAtRisk, $0) })
     }
 
     private var schemaProblem: String? {

@@ -4,10 +4,12 @@ import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import Master
+import NodeConfig
 import NodeCore
 import NodeLogging
 import SessionRuntime
 import Slave
+import Telemetry
 
 /// Checks the database's required settings and the node's accounts once a second, and corrects changes that bypassed
 /// the node.
@@ -43,25 +45,28 @@ import Slave
     private var database: LocalDatabase { node.context.database }
     private var log: NodeLog { node.context.log }
 
-    var healthProblems: [String?] {
+    var healthProblems: [HealthProblem] {
         let changes: String = detectedChanges.joined(separator: "; ")
-        return [
-            foreignWrites.detectedWrite.map {
-                """
-                A write to this slave's database bypassed the node (last GTID \($0)); the database must be rebuilt \
-                from another node.
-                """
-            },
-            isInRecoveryMode
-                ? """
-                The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and \
-                restart the node.
-                """
-                : nil,
-            accountsError.map { "The node cannot check its database accounts for changes: \($0)." },
-            changes.isEmpty
-                ? nil : "The node is reverting changes that were made directly in its database: \(changes).",
-        ]
+        let foreignWrite: String? = foreignWrites.detectedWrite.map {
+            """
+            A write to this slave's database bypassed the node (last GTID \($0)); the database must be rebuilt from \
+            another node.
+            """
+        }
+        let recoveryMode: String =
+            """
+            The database runs with innodb_force_recovery, which is unsafe for writes; remove that option, and restart \
+            the node.
+            """
+        let reverting: String = "The node is reverting changes that were made directly in its database: \(changes)."
+        return HealthProblem.list([
+            (.dataAtRisk, foreignWrite), (.dataAtRisk, isInRecoveryMode ? recoveryMode : nil),
+            (
+                .databaseSettings,
+                accountsError.map { "The node cannot check its database accounts for changes: \($0)." }
+            ),
+            (.databaseSettings, changes.isEmpty ? nil : reverting),
+        ])
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.

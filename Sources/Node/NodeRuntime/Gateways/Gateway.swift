@@ -16,15 +16,18 @@ import SessionRuntime
 import StatementGate
 import SystemIO
 import TLS
+import Telemetry
 import TextFrontEnd
 
 /// A running gateway. It follows the cluster over a link to every member, and tells its sessions where the master is.
 @LoopActor final class Gateway {
     /// What a node has last said on its present link.
     private struct Description {
+        var cluster: String?
         var members: [String: NodeAddress]?
         var standing: GatewayMessage.Standing?
         var defaults: GatewayMessage?
+        var alarms: (receiver: AlarmReceiver?, delayMs: Int)?
     }
 
     private static let tickMs: Int = 50
@@ -62,6 +65,10 @@ import TextFrontEnd
     private var lastReportMs: Int = 0
     private var lastLoggedReason: String?
     private var claimExpiry: ClaimExpiry = ClaimExpiry()
+    private let directory: String
+    private lazy var alarms: GatewayAlarms = GatewayAlarms(loop, directory: directory, log: log) { [unowned self] in
+        settings
+    }
 
     init(
         _ loop: EventLoop,
@@ -75,6 +82,7 @@ import TextFrontEnd
         self.threads = threads
         self.settings = settings
         self.log = log
+        self.directory = directory
         own = GatewayFacts(instance: instance)
         addressBook = AddressBook(loop, directory: directory, log: log)
         historyFile = MasterHistoryFile(loop, directory: directory, log: log)
@@ -106,8 +114,16 @@ import TextFrontEnd
         return facts
     }
 
-    /// The last two problems concern only the next start.
-    var healthProblem: String? { servingProblem ?? historyFile.healthProblem ?? keyFileProblem }
+    var healthProblem: String? { servingProblem ?? ownProblems.first?.text }
+
+    /// These leave out the master's trouble, of which the master speaks.
+    private var ownProblems: [HealthProblem] {
+        HealthProblem.list([
+            (master == nil ? .noMaster : .resources, own.isDraining ? nil : facts.gatewayProblem),
+            (.hungLoop, clients.sharedState.watchdog.healthProblem), (.resources, clients.sharedState.shortageMessage),
+            (.logFile, historyFile.healthProblem), (.credentials, keyFileProblem), (.delivery, alarms.healthProblem),
+        ])
+    }
 
     /// Besides a reason not to send clients here, this can be a problem that another gateway would have too.
     private var servingProblem: String? {
@@ -159,11 +175,22 @@ import TextFrontEnd
             sendReport()
             logMissingMaster()
             checkNewSessions()
+            checkAlarms()
             addressBook.tick(hosts: Set(links.keys.map(\.host)))
             log.flushSuppressedLines()
         }
         loop.after(milliseconds: Self.tickMs) { [self] in tick() }
     }
+
+    private func checkAlarms() {
+        if let node = master.flatMap({ descriptions[$0] }), let cluster = node.cluster, let named = node.alarms {
+            alarms.masterNamed(named.receiver, delayMs: named.delayMs, cluster: cluster)
+        }
+        if !own.isDraining { alarms.check(ownProblems) }
+    }
+
+    /// Tells the nodes that the end of this gateway is no failure.
+    func announceStop() { for link in links.values { link.send(.stopping) } }
 
     private func sendReport() {
         lastReportMs = EventLoop.nowMs()
@@ -233,6 +260,7 @@ import TextFrontEnd
                 return links[address]?.restart(because: "belongs to another cluster, named \(cluster)") ?? ()
             }
             descriptions[address, default: Description()].members = list
+            descriptions[address]?.cluster = cluster
             members.record(list, isFromMaster: address == master)
             updateLinks()
         case .standing(let standing): descriptions[address, default: Description()].standing = standing
@@ -254,7 +282,13 @@ import TextFrontEnd
         case .revoked:
             locator.keyRevoked()
             links[address]?.restart(because: "has revoked the key")
-        case .features, .report, .killed, .lockClaimsSettled: break
+        case .alarms(let receiver, let delayMs):
+            descriptions[address, default: Description()].alarms = (receiver, min(max(1000, delayMs), 3_600_000))
+        case .testAlarm(let request, let receiver):
+            alarms.test(receiver) { [weak link = links[address]] in
+                link?.send(.alarmTested(request: request, failure: $0))
+            }
+        case .features, .report, .killed, .lockClaimsSettled, .stopping, .alarmTested: break
         }
     }
 

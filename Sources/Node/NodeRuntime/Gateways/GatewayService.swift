@@ -6,6 +6,7 @@ import EventLoop
 import GatewayMachine
 import JoinTokens
 import LocalDatabase
+import Monitoring
 import NodeConfig
 import NodeCore
 import NodeLogging
@@ -42,6 +43,7 @@ import Telemetry
 
     private static let retryMs: Int = 200
     private static let killTimeoutMs: Int = 2000
+    private static let testTimeoutMs: Int = 25_000
 
     private unowned let node: any NodeServices
     private let database: DatabaseSupervisor
@@ -57,6 +59,9 @@ import Telemetry
     /// The messages that describe the cluster, and the number of times that they have changed.
     private var description: (messages: [GatewayMessage], count: Int) = ([], 0)
     private var pendingKills: [Int: (link: Int, done: @LoopActor (SessionKill.Outcome) -> Void)] = [:]
+    private var pendingTests: [Int: (link: Int, done: @LoopActor (_ failure: String?) -> Void)] = [:]
+    /// The latest gateways that have said that they stop. Any node may be the next master.
+    private(set) var stoppedInstances: [String] = []
 
     init(_ node: any NodeServices, _ database: DatabaseSupervisor, isFirstStartPending: @escaping @LoopActor () -> Bool)
     {
@@ -66,7 +71,7 @@ import Telemetry
     }
 
     private var context: NodeContext { node.context }
-    private var silenceMsMax: Int {
+    var silenceMsMax: Int {
         GatewayLeases.silenceMsMax(electionTimeoutMs: context.settings.failover.electionTimeoutMs)
     }
 
@@ -85,7 +90,7 @@ import Telemetry
     }
 
     /// Nil unless this node is a master that can admit gateways.
-    private var revokedKeys: Set<String>? {
+    var revokedKeys: Set<String>? {
         node.roles.isMaster && !context.isStopping && revoked?.roleChangeCount == node.roles.roleChangeCount
             ? revoked?.ids : nil
     }
@@ -103,6 +108,19 @@ import Telemetry
             )
         }
         return byInstance.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.map(\.value)
+    }
+
+    var sightings: [GatewayRoster.Sighting] {
+        links.sorted { $0.key < $1.key }.compactMap { _, link in
+            guard let report = link.report, link.sentHeartbeat?.slot != nil else { return nil }
+            let entry: GatewayRoster.Entry = GatewayRoster.Entry(
+                instance: report.instance,
+                name: report.name,
+                address: link.address,
+                keyID: link.keyID ?? ""
+            )
+            return GatewayRoster.Sighting(entry, heardAtMs: link.heardAtMs)
+        }
     }
 
     /// The number of linked gateways that have not been sent the key that follows from the current secret.
@@ -152,6 +170,11 @@ import Telemetry
         case .message(.killed(let request, let outcome)) where pendingKills[request]?.link == number:
             pendingKills.removeValue(forKey: request)?.done(outcome)
         case .message(.lockClaimsSettled(let epoch)): link.settledEpoch = epoch
+        case .message(.stopping):
+            guard let instance = link.report?.instance, !stoppedInstances.contains(instance) else { return }
+            stoppedInstances = stoppedInstances.suffix(Self.linksMax) + [instance]
+        case .message(.alarmTested(let request, let failure)) where pendingTests[request]?.link == number:
+            pendingTests.removeValue(forKey: request)?.done(failure)
         case .message: break
         case .earlyRelease:
             links[number] = nil
@@ -210,8 +233,12 @@ import Telemetry
         standing.servesSinceUnixMs = node.splitResponder.servesSinceUnixMs
         standing.isImporting = node.importKeeper.phase.refusesWrites
         standing.trouble = context.probe.healthProblem.map { "\($0.memberState)" }
+        let alarms: GatewayMessage = .alarms(
+            receiver: node.monitor.speaker.receiver,
+            delayMs: context.settings.events.alarmDelayMs
+        )
         return [.members(cluster: context.settings.cluster.name, addresses: members), .standing(standing)]
-            + (isAdmitting ? [defaults] : [])
+            + (isAdmitting ? [defaults, alarms] : [])
     }
 
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
@@ -295,7 +322,31 @@ import Telemetry
         }
     }
 
-    // MARK: Kills
+    // MARK: Requests
+
+    /// Has each admitted gateway send a test alarm. `done` gets a failure or an empty text for each that has tried.
+    func testAlarms(_ receiver: AlarmReceiver?, done: @escaping @LoopActor ([String: String]) -> Void) {
+        var outcomes: [String: String] = [:]
+        var awaited: Set<String> = []
+        for (number, link) in links where link.sentHeartbeat?.slot != nil && link.channel.peerFeatures.contains(.alarms)
+        {
+            guard let report = link.report, awaited.insert(report.instance).inserted else { continue }
+            lastNumber += 1
+            let request: Int = lastNumber
+            let ended: @LoopActor (String?) -> Void = { failure in
+                let name: String = "gateway \(report.name) at \(link.address)"
+                if failure != nil, outcomes[name, default: ""].isEmpty { outcomes[name] = failure }
+                awaited.remove(report.instance)
+                if awaited.isEmpty { done(outcomes) }
+            }
+            pendingTests[request] = (number, ended)
+            link.channel.send(.testAlarm(request: request, receiver: receiver))
+            context.loop.after(milliseconds: Self.testTimeoutMs) { [self] in
+                pendingTests.removeValue(forKey: request)?.done("it does not answer")
+            }
+        }
+        if awaited.isEmpty { done([:]) }
+    }
 
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
         guard let (number, link) = links.first(where: { $0.value.sentHeartbeat?.slot == kill.targetGatewaySlot }) else {

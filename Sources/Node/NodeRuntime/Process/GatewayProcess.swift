@@ -184,6 +184,7 @@ import TextFrontEnd
         ServiceNotifier.reportStopping()
         log.notice("stopping", ["clients": "\(gateway.clients.sharedState.slots.clientCount)"])
         gateway.own.isDraining = true
+        gateway.announceStop()
         mysql.close()
         operatorListener?.close()
         // A successor may start while this gateway drains.

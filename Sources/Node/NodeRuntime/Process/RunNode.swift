@@ -10,6 +10,7 @@ import Glibc
 import HTTPFrontEnd
 import LocalDatabase
 import Logging
+import Monitoring
 package import NodeConfig
 import NodeCore
 import NodeLogging
@@ -376,6 +377,7 @@ package func runNode(
         if let obstacle = Restart.reasonCannotRestart ?? node.configuration.obstacleToRestart {
             throw ReplyError(.badRequest, "the node was not restarted, because it would not work again: \(obstacle)")
         }
+        node.monitor.announceRestart()
         loop.after(milliseconds: Self.restartDelayMs) { [self] in
             if !node.context.isStopping { stop("restart", thenStarts: true) }
         }

@@ -1,7 +1,7 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
 
-// libcurl brings about twenty more libraries, which only an S3 repository needs. It is therefore loaded on first use, instead of being linked.
+// libcurl brings about twenty more libraries, which only an S3 repository and a webhook need. It is therefore loaded on first use, instead of being linked.
 #define DDB_CURL(function) ((__typeof__(&function))dlsym(dlopen(NULL, RTLD_NOW), #function))
 
 // The other functions may be called only after this one has returned NULL. Any other result is the reason for a failure.

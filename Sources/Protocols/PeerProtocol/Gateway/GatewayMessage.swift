@@ -104,6 +104,13 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
     case revoked
     /// The gateway's sessions have claimed their locks on the master of this epoch, or have given up.
     case lockClaimsSettled(epoch: UInt64)
+    /// The gateway stops in order.
+    case stopping
+    /// The cluster's receiver and the master's `events.alarmDelayMs`, which a gateway keeps.
+    case alarms(receiver: AlarmReceiver?, delayMs: Int)
+    case testAlarm(request: Int, receiver: AlarmReceiver?)
+    /// The failure is empty after a success, and nil if the gateway has nothing to send a test to.
+    case alarmTested(request: Int, failure: String?)
 
     package static let version: Int = 1
     package static let bytesMax: Int = 128 << 10
@@ -138,7 +145,12 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
             heartbeat.electionTimeoutMs = Int(UInt32(clamping: heartbeat.electionTimeoutMs))
             return .heartbeat(heartbeat)
         case .members(let cluster, let addresses): return .members(cluster: word(cluster), addresses: addresses)
-        case .features, .killed, .defaults, .kill, .renewedKey, .revoked, .lockClaimsSettled: return self
+        case .alarmTested(let request, let failure):
+            let words: [String]? = failure?.split(separator: " ").prefix(50).map { word(String($0)) }
+            return .alarmTested(request: request, failure: words?.joined(separator: " "))
+        case .features, .killed, .defaults, .kill, .renewedKey, .revoked, .lockClaimsSettled, .stopping, .alarms,
+            .testAlarm:
+            return self
         }
     }
 }

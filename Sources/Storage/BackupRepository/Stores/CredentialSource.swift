@@ -1,5 +1,6 @@
 package import BlockingClient
 import ClusterModel
+import CurlClient
 import JSONCoding
 package import NodeConfig
 import NodeLogging

@@ -1,6 +1,7 @@
 import BlockingClient
 import ByteCoding
 import ClusterModel
+import CurlClient
 import Digests
 import NodeConfig
 import NodeLogging
