@@ -60,7 +60,7 @@ struct RepositoryOptions: ParsableArguments {
 
     /// The settings of this machine's node, as far as it has any.
     var node: NodeSettings {
-        SettingsSource(file: configPath(nil) ?? Installation.defaultConfigPath, environment: .current)
+        SettingsSource(file: configPath(nil) ?? SystemService.localConfigPath, environment: .current)
             .loadValidPartsOfNode()
     }
 

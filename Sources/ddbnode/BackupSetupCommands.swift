@@ -36,6 +36,7 @@ struct EnableBackupCommand: ParsableCommand {
     var keep: String?
     @OptionGroup(title: "Object stores") var store: StoreOptions
     @OptionGroup(title: "Object stores") var credentials: Credentials
+    @OptionGroup var repetition: RepetitionOption
     @OptionGroup var cluster: ClusterOptions
 
     struct Credentials: ParsableArguments {
@@ -83,6 +84,7 @@ struct EnableBackupCommand: ParsableCommand {
             enabler.secretKey = keys?.secret
             enabler.addressing = store.addressing
             enabler.schedules = ["backup.schedule": schedule, "backup.keep": keep]
+            enabler.skipsIfDone = repetition.ifNeeded
             try enabler.run()
             return 0
         }
@@ -103,7 +105,7 @@ struct AllowBackupCommand: ParsableCommand {
     func run() throws {
         try output.run { terminal in
             let path: String = Installation.absolute(directory)
-            try SystemService.allowRepository(path)
+            try SystemService.serving(.node).allowRepository(path)
             terminal.result(
                 [
                     """

@@ -19,7 +19,7 @@ struct CheckConfig: ParsableCommand {
 
     @Argument(
         help: ArgumentHelp(
-            "The file to check (default: that of DDBNODE_CONFIG, else /etc/ddbnode/node.json).",
+            "The file to check (default: that of DDBNODE_CONFIG, else that of this machine's node or gateway).",
             valueName: "file"
         )
     )
@@ -44,7 +44,7 @@ struct CheckConfig: ParsableCommand {
     }
 
     func run() throws {
-        let file: String = configPath(path) ?? Installation.defaultConfigPath
+        let file: String = configPath(path) ?? SystemService.localConfigPath
         let source: SettingsSource = SettingsSource(file: file, flags: node.flags, environment: .current)
         let settings: NodeSettings = Self.withClusterValues(try loadSettings(source).settings, source)
         guard settings.database.unsupportedOptionWarnings.isEmpty else {

@@ -18,6 +18,12 @@ struct OutputOptions: ParsableArguments {
     }
 }
 
+/// The flag of the subcommands that set something up once.
+struct RepetitionOption: ParsableArguments {
+    @Flag(help: "Exit with 0 if this work is done already. With --json, the field changed says whether it was not.")
+    var ifNeeded: Bool = false
+}
+
 func runReporting(to terminal: Terminal, _ body: (Terminal) throws -> Int32) throws -> Never {
     do {
         throw ExitStatus.subcommandExit(try body(terminal))
@@ -80,15 +86,14 @@ struct ClusterOptions: ParsableArguments {
         return .dataDirectory(path)
     }
 
-    static var localDataPath: String? { if case .dataDirectory(let path) = localNode { path } else { nil } }
-
     /// The node that the environment or the installed configuration describes.
     private static var localNode: NodeEndpoint {
         let environment = EnvironmentVariables.current
         if let data = try? environment.read("DDBNODE_DATA") { return .dataDirectory(data.value) }
-        let file = configPath(nil) ?? Installation.defaultConfigPath
+        let file = configPath(nil) ?? SystemService.localConfigPath
         guard FileIO.exists(file) else { return defaultNode }
-        return .dataDirectory(SettingsSource(file: file).loadValidParts().dataDirectory ?? Installation.defaultDataPath)
+        let configured: String? = SettingsSource(file: file).loadValidParts().dataDirectory
+        return .dataDirectory(configured ?? SystemService.serving(.node).defaultDataPath)
     }
 }
 

@@ -67,8 +67,8 @@ struct GatewayCommand: ParsableCommand {
                 """
         )
 
-        @Option(help: ArgumentHelp("The server's socket.", valueName: "path")) var socket: String = GatewayJoiner
-            .defaultSocketPath
+        @Option(help: ArgumentHelp("The server's socket (default: that of the mariadb client).", valueName: "path"))
+        var socket: String?
         @Option(
             help: ArgumentHelp(
                 """
@@ -81,17 +81,21 @@ struct GatewayCommand: ParsableCommand {
         var serverAddress: String?
         @Flag(help: "After ddbnode import revert: give the port and the socket back to the server.") var undo: Bool =
             false
+        @Flag(help: "With --undo: do so although the server may lack the cluster's writes.") var force: Bool = false
+        @OptionGroup var repetition: RepetitionOption
         @OptionGroup var output: OutputOptions
+
+        func validate() throws { if force, !undo { throw ValidationError("--force goes with --undo.") } }
 
         func run() throws {
             try output.run { terminal in
                 var takeover: ServerTakeover = ServerTakeover(
-                    data: ClusterOptions.localDataPath ?? Installation.defaultDataPath,
-                    socket: socket,
+                    socket: socket ?? GatewayJoiner.defaultSocketPath,
                     terminal
                 )
                 takeover.serverAddress = serverAddress
-                if undo { try takeover.undo() } else { try takeover.run() }
+                takeover.acceptsNoChange = repetition.ifNeeded
+                if undo { try takeover.undo(isForced: force) } else { try takeover.run() }
                 return 0
             }
         }

@@ -239,6 +239,7 @@ struct AdoptCommand: ParsableCommand {
     var listen: String?
 
     @Flag(help: "Give the directory back. This works until a client has written to the cluster.") var undo: Bool = false
+    @OptionGroup var repetition: RepetitionOption
     @OptionGroup var output: OutputOptions
 
     func validate() throws {
@@ -250,7 +251,8 @@ struct AdoptCommand: ParsableCommand {
 
     func run() throws {
         try output.run { terminal in
-            let adoption = Adoption(data: data, terminal)
+            var adoption: Adoption = Adoption(data: data, terminal)
+            adoption.acceptsNoChange = repetition.ifNeeded
             guard let datadir else {
                 try adoption.undo()
                 return 0
@@ -279,7 +281,7 @@ struct ExportCommand: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The node's configuration file (default: \(Installation.defaultConfigPath), if it exists).",
+            "The node's configuration file (default: that of this machine's service, if it exists).",
             valueName: "file"
         )
     )
@@ -305,7 +307,7 @@ struct ExportCommand: ParsableCommand {
 
     func run() throws {
         try output.run { terminal in
-            let candidates: [String] = [data.map { $0 + "/node.json" }, Installation.defaultConfigPath].compactMap(
+            let candidates: [String] = [data.map { $0 + "/node.json" }, SystemService.localConfigPath].compactMap(
                 \.self
             )
             let file: String? = configPath(config) ?? candidates.first(where: FileIO.exists)

@@ -18,15 +18,25 @@ struct InstallationOptions: ParsableArguments {
     )
     var listen: NodeAddress?
 
-    @Option(help: ArgumentHelp("The configuration file to write.", valueName: "file")) var config: String = Installation
-        .defaultConfigPath
-    @Option(help: ArgumentHelp("The data directory, which must be empty or just restored.", valueName: "dir")) var data:
-        String = Installation
-            .defaultDataPath
+    @Option(
+        help: ArgumentHelp(
+            "The configuration file to write (default: /etc/<service>/node.json).",
+            discussion: "The service is ddbnode. A second role on the machine gets ddbnode-node or ddbnode-gateway.",
+            valueName: "file"
+        )
+    )
+    var config: String?
+    @Option(
+        help: ArgumentHelp(
+            "The data directory, which must be empty or just restored (default: /var/lib/<service>).",
+            valueName: "dir"
+        )
+    )
+    var data: String?
 
     @Option(
         help: ArgumentHelp(
-            "The address for applications, whose sessions run on the master, or off (default: port 3306).",
+            "The address for applications, whose sessions run on the master, or off (default: port 3306, or off beside a gateway).",
             valueName: "host:port"
         )
     )
@@ -68,10 +78,17 @@ struct InstallationOptions: ParsableArguments {
             goes on if a node is unreachable.
             """
     ) var force: Bool = false
+    @OptionGroup var repetition: RepetitionOption
     @OptionGroup var output: OutputOptions
 
-    var installation: Installation {
+    /// Returns nil if the command has work to do, or is to replace the configuration.
+    func earlierSetup(at installation: Installation) -> EarlierSetup? {
+        force && !repetition.ifNeeded ? nil : EarlierSetup(at: installation)
+    }
+
+    func installation(of role: SystemService.Role) -> Installation {
         var installation = Installation(
+            role,
             address: listen ?? GatewaySettings.defaultAddress,
             configPath: config,
             dataPath: data
@@ -184,8 +201,13 @@ struct InitCommand: ParsableCommand {
         var restoration: Restoration = try repository.restoration(needsRepository: restore)
         restoration.isClone = clone
         try options.output.run { terminal in
+            let installation: Installation = options.installation(of: .node)
+            if let earlier = options.earlierSetup(at: installation) {
+                try earlier.report(cluster: name, isAccepted: options.repetition.ifNeeded, terminal)
+                return 0
+            }
             if restore { restoration.request = moment.request(base: start.base, terminal) }
-            var founder = ClusterFounder(options.installation, restoration)
+            var founder = ClusterFounder(installation, restoration)
             founder.clusterName = name
             founder.administrator = adminUser
             founder.password = password
@@ -216,7 +238,7 @@ struct JoinCommand: ParsableCommand {
     var gateway: Bool = false
     @Option(
         help: ArgumentHelp(
-            "A gateway's Unix socket, or off (default for root: \(GatewayJoiner.defaultSocketPath)).",
+            "A gateway's Unix socket, or off (default for root: that of the mariadb client).",
             valueName: "path"
         )
     )
@@ -242,9 +264,15 @@ struct JoinCommand: ParsableCommand {
 
     func run() throws {
         try options.output.run { terminal in
-            var installation = options.installation
+            var installation: Installation = options.installation(of: gateway ? .gateway : .node)
             installation.isWitness = witness
             installation.votes = !noVote
+            if let earlier = options.earlierSetup(at: installation) {
+                // A script that repeats the command need not have a token any more.
+                let cluster: String? = (try? Self.parse(token))?.clusterName
+                try earlier.report(cluster: cluster, isAccepted: options.repetition.ifNeeded, terminal)
+                return 0
+            }
             let token: JoinToken = try Self.parse(token)
             if gateway {
                 try GatewayJoiner(installation, token: token, socket: mysqlSocket).run(terminal)

@@ -142,7 +142,10 @@ package struct ImportClient {
                 """
             )
         }
-        let missing: [ImportFinding] = try findings(of: .allow(accounts: accounts, addresses: addresses))
+        let reply: [ImportFinding] = try findings(
+            of: .allow(accounts: accounts, addresses: addresses, reportsNoChange: true)
+        )
+        let missing: [ImportFinding] = reply.filter { $0 != .noChange }
         let summary: String =
             """
             Logins from \(addresses.joined(separator: ", ")) now have the password and \
@@ -154,7 +157,7 @@ package struct ImportClient {
             ],
             json: .object([
                 ("accounts", .list(accounts.map { .text($0) })), ("addresses", .list(addresses.map { .text($0) })),
-                ("missing_grants", .list(missing.map { .text($0.fix) })),
+                ("missing_grants", .list(missing.map { .text($0.fix) })), ("changed", .boolean(reply != [.noChange])),
             ])
         )
         return missing.isEmpty ? 0 : 1

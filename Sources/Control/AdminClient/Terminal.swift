@@ -66,6 +66,16 @@ package final class Terminal {
         if printsJSON { Self.write(json.encodedText + "\n", to: STDOUT_FILENO) } else { say(lines) }
     }
 
+    /// Ends a command whose work is done already. That is a failure unless the operator has given `--if-needed`.
+    package func reportNoChange(_ reason: String, isAccepted: Bool, fields: [(String, JSON)] = [])
+        throws(CommandFailure)
+    {
+        guard isAccepted else {
+            throw CommandFailure("nothing was changed, because \(reason); --if-needed accepts that")
+        }
+        result(["Nothing was changed, because \(reason)."], json: .object(fields + [("changed", .boolean(false))]))
+    }
+
     package func report(_ failure: CommandFailure) {
         if printsJSON { result([], json: .object([("error", .text(failure.message))])) }
         endProgress()

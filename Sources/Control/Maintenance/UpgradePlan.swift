@@ -163,10 +163,11 @@ package struct UpgradePlan: Equatable, Sendable {
     }
 
     private func installation(on node: Member, of series: String) -> [String] {
-        [
+        let service: String = node.serviceName ?? "ddbnode"
+        return [
             """
-            On node \(node.id) at \(node.address), run systemctl stop ddbnode, install \(series), and run systemctl \
-            start ddbnode. Then run ddbnode upgrade again.
+            On node \(node.id) at \(node.address), run systemctl stop \(service), install \(series), and run systemctl \
+            start \(service). Then run ddbnode upgrade again.
             """
         ]
     }

@@ -22,6 +22,8 @@ package struct Adoption {
     private let terminal: Terminal
     /// There is no configuration file yet, so only the environment can set `database.program`.
     private let serverProgram: String?
+    /// Whether it is a success that the work is done already.
+    package var acceptsNoChange: Bool = false
 
     private var database: String { data + "/mariadb" }
     private var saved: String { data + "/adopted" }
@@ -45,6 +47,14 @@ package struct Adoption {
         let datadir =
             realpath(given, nil).map { path in (String(cString: path), free(path)).0 } ?? Installation.absolute(given)
         let configPath = config.map(Installation.absolute) ?? data + "/node.json"
+        // The directory is gone after its adoption, so its links cannot be resolved.
+        if let fields = try? origin(), FileIO.exists(fields[1]), fields[0] == datadir || !FileIO.exists(datadir) {
+            return try terminal.reportNoChange(
+                "\(fields[0]) has been adopted already, as the node in \(data)",
+                isAccepted: acceptsNoChange,
+                fields: [("config", .text(fields[1])), ("data", .text(data))]
+            )
+        }
         let (installed, written) = try check(datadir, configPath: configPath)
         let file = try defaultsFile.map { path throws(CommandFailure) in
             try OptionFile(path: path, series: "\(written ?? installed)")
@@ -83,6 +93,7 @@ package struct Adoption {
         }
         try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
         let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
+        AppArmorProfile().allow(data, terminal)
         try move(datadir, options: options, config: configPath)
         let instructions: [String]
         do throws(CommandFailure) {
@@ -102,6 +113,7 @@ package struct Adoption {
         let fields: [(String, JSON)] = [
             ("config", .text(configPath)), ("data", .text(data)), ("upgraded", .boolean(upgrades)),
             ("dropped", .list(dropped.map { .text($0) })), ("settings", .list(changed.map { .text($0) })),
+            ("changed", .boolean(true)),
         ]
         terminal.result(
             changed + dropped + [
@@ -297,8 +309,11 @@ package struct Adoption {
             }
             return ["Start the node with:", "", "  ddbnode --config \(path)"]
         }
-        var installation = Installation(address: listen, configPath: path, dataPath: data)
-        installation.mysqlMasterListen = NodeAddress(host: LocalNetwork.bindHost(for: listen), port: port).description
+        var installation = Installation(.node, address: listen, configPath: path, dataPath: data)
+        try installation.checkNeighbor()
+        if installation.neighbor == nil {
+            installation.mysqlMasterListen = NodeAddress(host: installation.bindHost, port: port).description
+        }
         installation.startsService = false
         text = installation.configuration(text, cluster: "ddb")
         text.set("authentication", "accounts")
@@ -309,7 +324,7 @@ package struct Adoption {
         try installation.write(text, secret: Array(secret.utf8)) {
             try TextFile.replace(data + "/" + StartFiles.firstStart, with: "")
         }
-        return installation.startInstructions + [
+        return installation.summary.dropFirst() + [""] + installation.startInstructions + [
             "", "Then ddbnode token create \(data) prints the command with which other machines join.",
         ]
     }
@@ -326,6 +341,9 @@ package struct Adoption {
     }
 
     package func undo() throws(CommandFailure) {
+        if acceptsNoChange, (try? origin()) == nil, !FileIO.exists(database) {
+            return try terminal.reportNoChange("\(data) has no adopted files", isAccepted: true)
+        }
         let fields = try origin()
         guard !Self.isLocked(database + "/aria_log_control") else {
             throw CommandFailure("the node is running; stop all nodes first")
@@ -352,7 +370,7 @@ package struct Adoption {
         try moveBack()
         terminal.result(
             ["The data directory is back at \(fields[0]). \(data) is no longer needed."],
-            json: .object([("datadir", .text(fields[0]))])
+            json: .object([("datadir", .text(fields[0])), ("changed", .boolean(true))])
         )
     }
 

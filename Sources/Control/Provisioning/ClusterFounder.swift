@@ -86,7 +86,7 @@ package struct ClusterFounder {
             ?? "The former accounts have their passwords of that moment."
         let paragraphs: [[String]] = [
             restored?.report ?? [],
-            ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath)."],
+            installation.summary,
             hasStarted ? ["The cluster \(name) runs, with this node as its master."] : installation.startInstructions,
             [account] + login, TokenClient.instructions(token: "\(token)", expiry: expiry),
             restored?.isClone == false ? Self.gatewayInstructions : [],

@@ -75,6 +75,7 @@ package struct ClusterJoiner {
             files: hasOwnBackups ? grant.files : [:],
             cluster: shared
         )
+        if !installation.isWitness { AppArmorProfile().allow(installation.dataPath, terminal) }
         installation.warnAboutRepository(settings.backup, terminal)
         let cluster = try installation.start(terminal)
         let outcome = cluster.map {
@@ -85,8 +86,7 @@ package struct ClusterJoiner {
             ("node", .number(cluster?.reportedBy)),
         ]
         terminal.result(
-            ["The configuration is in \(installation.configPath), and the data in \(installation.dataPath).", ""]
-                + (outcome ?? installation.startInstructions),
+            installation.summary + [""] + (outcome ?? installation.startInstructions),
             json: .object(installation.json + fields)
         )
     }

@@ -39,6 +39,17 @@ package struct Export {
     package func run(datadir: String?, optionFile: String?) throws(CommandFailure) {
         let target: String = datadir.map(Installation.absolute) ?? database
         let file: String = optionFile.map(Installation.absolute) ?? data + "/my.cnf"
+        let takeover: TakeoverFiles = TakeoverFiles()
+        // The files of a take-over would make the new server read-only, and keep it from its addresses.
+        let endsTakeover: Bool = takeover.serverSocket.map(TextFile.parentDirectory) == target
+        if endsTakeover, takeover.gateway.isRunning {
+            throw CommandFailure(
+                """
+                nothing was changed, because the gateway has the server's port and socket; run systemctl disable --now \
+                \(takeover.gateway.name)
+                """
+            )
+        }
         let lock: Int32 = try check(target: target, file: file)
         defer { close(lock) }
         if !isConfirmed {
@@ -80,6 +91,10 @@ package struct Export {
             throw failure
         } catch { throw CommandFailure("the export has failed: \(error); remove the cause, and run it again") }
         try release(to: target, optionFile: file)
+        if endsTakeover {
+            takeover.remove(datadir: target)
+            notes.append("Note: The files of ddbnode gateway take-over are removed.")
+        }
         let start: String =
             """
             Start a stock server with that file. Debian's service reads it in /etc/mysql/mariadb.conf.d, under a name \
@@ -133,7 +148,7 @@ package struct Export {
             throw CommandFailure(
                 """
                 nothing was changed, because --datadir must be empty or missing, in a directory on the file system of \
-                \(data)
+                \(data); if a former server's files are there, stop that server, and rename the directory
                 """
             )
         }

@@ -12,7 +12,12 @@ import Telemetry
 
 /// `ddbnode join --gateway`: exchanges a token for a key, and sets up a gateway with it.
 package struct GatewayJoiner {
-    package static let defaultSocketPath: String = "/run/mysqld/mysqld.sock"
+    /// The socket that this machine's client takes for `localhost`, which depends on the distribution.
+    package static var defaultSocketPath: String {
+        let help: String = ProcessCommand("mariadb", ["--help"], environment: ["HOME": "/nonexistent"]).run().text
+        return help.firstMatch(of: /\nsocket +(\/run\/[\w-]+\/[\w.-]+)\n/).map { String($0.1) }
+            ?? "/run/mysqld/mysqld.sock"
+    }
 
     private let installation: Installation
     private let token: JoinToken
@@ -73,11 +78,7 @@ package struct GatewayJoiner {
                 """
             )
         }
-        let starts: Bool = installation.startsService && SystemService.isAvailable
-        if starts {
-            try SystemService.start()
-            try Self.awaitService(data: installation.dataPath, terminal)
-        }
+        let starts: Bool = try installation.startGateway(terminal)
         let addresses: String = [listen == "off" ? nil : listen, socketPath].compactMap(\.self).joined(
             separator: " and "
         )
@@ -87,29 +88,19 @@ package struct GatewayJoiner {
                 The configuration is in \(installation.configPath). Applications reach the cluster \
                 \(token.clusterName) at \(addresses).
                 """
-            ]
+            ] + (installation.neighbor == nil ? [] : ["The gateway has the service \(installation.service.name)."])
                 + (starts ? [] : [""] + installation.startInstructions),
             json: .object([
                 ("config", .text(installation.configPath)), ("data", .text(installation.dataPath)),
                 ("mysql", .text(listen)), ("socket", .text(socketPath)), ("cluster", .text(token.clusterName)),
                 ("key", .text(GatewayKey(text: key)?.id)), ("started", .boolean(starts)),
+                ("service", .text(installation.service.name)), ("changed", .boolean(true)),
             ])
         )
     }
 
-    /// Waits until a master has admitted the gateway.
-    static func awaitService(data: String, _ terminal: Terminal) throws(CommandFailure) {
-        let client: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(data)))
-        do throws(CommandFailure) {
-            try client.wait(for: "the gateway", seconds: 30, terminal) { () throws(CommandFailure) in
-                guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
-                let health: String = (try? client.request(".status"))?["health"] ?? "the gateway is starting"
-                return health.hasPrefix("All is well") ? nil : health
-            }
-        } catch { throw SystemService.failure(error.message) }
-    }
-
     private func check() throws(CommandFailure) {
+        try installation.checkNeighbor()
         guard !FileIO.exists(installation.dataPath + "/" + StartFiles.state) else {
             throw CommandFailure(
                 """
@@ -122,6 +113,15 @@ package struct GatewayJoiner {
         // A gateway that is to get a new key still has its port.
         guard !FileIO.exists(keyPath), let address = NodeAddress(listen), let error = LocalNetwork.bindError(address)
         else { return }
+        if let node = installation.neighbor {
+            throw CommandFailure(
+                """
+                cannot listen on \(address): \(error.reason); if this machine's node has that port, set \
+                mysql.masterListen to "off" in \(node.configPath), and run ddbnode restart --rolling; otherwise choose \
+                another address with --mysql-listen
+                """
+            )
+        }
         throw CommandFailure(
             """
             cannot listen on \(address): \(error.reason); if the MariaDB server on this machine is being imported, add \
@@ -144,8 +144,8 @@ package struct GatewayJoiner {
         var owned: [String] = [data, keyPath]
         if let folder = socketPath.map(TextFile.parentDirectory), mkdir(folder, 0o755) == 0 { owned.append(folder) }
         for path in owned where chown(path, owner.user, owner.group) != 0 { throw SystemError("chown \(path)") }
-        guard SystemService.isAvailable, [config, data].allSatisfy(SystemService.canUse) else { return }
-        try SystemService.configure(socket: socketPath)
-        try SystemService.configure(config: config, data: data, repository: nil)
+        guard installation.service.isAvailable, [config, data].allSatisfy(SystemService.canUse) else { return }
+        try installation.service.configure(socket: socketPath)
+        try installation.service.configure(config: config, data: data, repository: nil)
     }
 }

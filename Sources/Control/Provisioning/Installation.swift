@@ -16,12 +16,14 @@ import Telemetry
 /// The part that `ddbnode init` and `ddbnode join` share: it checks this machine, writes a node's files and starts its
 /// service.
 package struct Installation {
-    package static let defaultConfigPath: String = "/etc/ddbnode/node.json"
-    package static let defaultDataPath: String = "/var/lib/ddbnode"
     /// The files of a data directory that a repeated command writes again.
     static let seededFiles: [String] = [StartFiles.firstStart, IssuedTokens.fileName, ConfigurationFile.name]
     private static let masterPort: UInt16 = 3306
 
+    package let role: SystemService.Role
+    let service: SystemService
+    /// The service of the other role, if this machine has one.
+    let neighbor: SystemService?
     package let address: NodeAddress
     package let configPath: String
     package let dataPath: String
@@ -35,10 +37,16 @@ package struct Installation {
     package var serverProgram: String?
     let bindHost: String
 
-    package init(address: NodeAddress, configPath: String, dataPath: String) {
+    /// A path that is nil is the one that the service has, or else its default.
+    package init(_ role: SystemService.Role, address: NodeAddress, configPath: String?, dataPath: String?) {
+        self.role = role
         self.address = address
-        self.configPath = Self.absolute(configPath)
-        self.dataPath = Self.absolute(dataPath)
+        service = SystemService.serving(role)
+        neighbor = SystemService.existing(role.other)
+        let configured: String = service.configPath
+        self.configPath = configPath.map(Self.absolute) ?? configured
+        self.dataPath =
+            dataPath.map(Self.absolute) ?? (self.configPath == configured ? service.dataPath : service.defaultDataPath)
         bindHost = LocalNetwork.bindHost(for: address)
     }
 
@@ -57,8 +65,10 @@ package struct Installation {
 
     private var listeners: [(key: String, flag: String, address: String)] {
         func at(_ port: UInt16) -> String { NodeAddress(host: bindHost, port: port).description }
+        // The port 3306 is left to a gateway on the same machine.
+        let masterPortDefault: String = neighbor == nil ? at(Self.masterPort) : "off"
         let drivers = [
-            ("mysql.masterListen", "--mysql-master-listen", mysqlMasterListen ?? at(Self.masterPort)),
+            ("mysql.masterListen", "--mysql-master-listen", mysqlMasterListen ?? masterPortDefault),
             ("mysql.listen", "--mysql-listen", mysqlListen ?? at(address.port &+ MySQLSettings.portOffset)),
         ]
         return [("listen", "--listen", at(address.port))] + (isWitness ? [] : drivers) + [
@@ -67,10 +77,29 @@ package struct Installation {
     }
 
     /// The address to give to applications.
-    var sqlAddress: NodeAddress? {
-        listeners.filter { $0.key.hasPrefix("mysql.") }.compactMap { NodeAddress($0.address) }.first.map {
+    var sqlAddress: NodeAddress? { reachableAddress(ofKeys: "mysql.") }
+    private var dashboard: String? { reachableAddress(ofKeys: "http.").map { "http://\($0)/" } }
+
+    private func reachableAddress(ofKeys prefix: String) -> NodeAddress? {
+        listeners.filter { $0.key.hasPrefix(prefix) }.compactMap { NodeAddress($0.address) }.first.map {
             $0.isWildcard ? NodeAddress(host: address.host, port: $0.port) : $0
         }
+    }
+
+    /// It says where the node's files are, and what it binds.
+    var summary: [String] {
+        let bound: String = listeners.map(\.address).filter { $0 != "off" }.joined(separator: ", ")
+        let wildcard: String =
+            "That means all addresses of this machine, because \(address.host) is a loopback address here. "
+            + "To bind only one, correct /etc/hosts, and change listen in the configuration."
+        let shared: String =
+            "The gateway keeps the service \(neighbor?.name ?? ""), and the node has the service \(service.name)."
+        let lines: [String?] = [
+            "The configuration is in \(configPath), and the data in \(dataPath).", neighbor == nil ? nil : shared,
+            "The node listens on \(bound).", bindHost == address.host ? nil : wildcard,
+            dashboard.map { "Its dashboard is at \($0)" },
+        ]
+        return lines.compactMap(\.self)
     }
 
     // MARK: Checks
@@ -79,16 +108,14 @@ package struct Installation {
     ///
     /// - Parameter others: the names of further files that the data directory may have.
     func check(_ terminal: Terminal, allowing others: [String] = []) throws(CommandFailure) -> String? {
-        guard
-            ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(
-                (["lost+found"] + Self.seededFiles + ConfigurationFile.fileNames + others).contains
-            )
-        else {
+        try checkNeighbor()
+        let allowed: [String] = ["lost+found"] + Self.seededFiles + ConfigurationFile.fileNames + others
+        guard ((try? FileIO.entryNames(in: dataPath)) ?? []).allSatisfy(allowed.contains) else {
             throw CommandFailure(
-                """
-                the data directory \(dataPath) is not empty, and nothing was changed; stop its node and empty it, or \
-                give another with --data
-                """
+                FileIO.exists(dataPath + "/" + StartFiles.state)
+                    ? "this machine is a node already, with its data in \(dataPath), which is never replaced. "
+                        + "Nothing was changed; a further node needs its own --data and --config."
+                    : "the data directory \(dataPath) is not empty, and nothing was changed; give another with --data"
             )
         }
         try checkPaths()
@@ -106,15 +133,25 @@ package struct Installation {
         if (try? programs.backup()) == nil {
             terminal.warn("snapshots need mariadb-backup: apt-get install mariadb-backup")
         }
-        if SystemService.isDatabaseConfined {
+        if neighbor != nil, memoryBytes == nil {
             terminal.warn(
-                """
-                AppArmor confines mariadbd, and must allow it to use \(dataPath); see the section AppArmor on the \
-                manual's Install page
-                """
+                "the database is sized for all memory of this machine; --memory leaves the application its share"
             )
         }
         return version
+    }
+
+    /// Refuses the paths of the other role, even with `--force`.
+    func checkNeighbor() throws(CommandFailure) {
+        guard let neighbor else { return }
+        let taken: [String] = [neighbor.configPath, neighbor.dataPath]
+        guard let path = [configPath, dataPath].first(where: taken.contains) else { return }
+        throw CommandFailure(
+            """
+            nothing was changed, because \(path) belongs to this machine's \(role.other.rawValue); without --config and \
+            --data, the \(role.rawValue) gets \(service.defaultConfigPath) and \(service.defaultDataPath)
+            """
+        )
     }
 
     func checkPaths() throws(CommandFailure) {
@@ -126,7 +163,7 @@ package struct Installation {
                 """
             )
         }
-        if startsService, SystemService.isAvailable,
+        if startsService, service.isAvailable,
             let path = [configPath, dataPath].first(where: { !SystemService.canUse($0) })
         {
             throw CommandFailure(
@@ -237,8 +274,8 @@ package struct Installation {
             try replace(configPath, with: bytes, mode: 0o640)
             if let owner, chown(configPath, 0, owner.group) != 0 { throw SystemError("chown \(configPath)") }
             let settings: NodeSettings = SettingsSource(file: configPath).loadValidPartsOfNode()
-            if SystemService.isAvailable, [configPath, dataPath].allSatisfy(SystemService.canUse) {
-                try SystemService.configure(
+            if service.isAvailable, [configPath, dataPath].allSatisfy(SystemService.canUse) {
+                try service.configure(
                     config: configPath,
                     data: dataPath,
                     secret: companionPath("secret"),
@@ -265,7 +302,7 @@ package struct Installation {
                 terminal.warn(
                     """
                     the configuration has no keys for \(location), so the node needs them in its environment \
-                    (systemctl edit ddbnode)
+                    (systemctl edit \(service.name))
                     """
                 )
             }
@@ -281,9 +318,9 @@ package struct Installation {
                 machines, and run chown -R \(SystemService.userName): \(shellWord(location))
                 """
             )
-        } else if SystemService.isAvailable, !SystemService.canUse(location) {
+        } else if service.isAvailable, !SystemService.canUse(location) {
             terminal.warn(
-                "add \(location) to ReadWritePaths with systemctl edit ddbnode, if the service's sandbox can reach it"
+                "add \(location) to ReadWritePaths with systemctl edit \(service.name), if the service's sandbox can reach it"
             )
         }
     }
@@ -313,14 +350,14 @@ package struct Installation {
     /// Starts the service and waits until the node works and has its vote. Returns nil if it was not to be started,
     /// or systemd cannot run it.
     func start(_ terminal: Terminal) throws(CommandFailure) -> ClusterOverview? {
-        guard startsService, SystemService.isAvailable else { return nil }
-        try SystemService.start()
+        guard startsService, service.isAvailable else { return nil }
+        try service.start()
         let client = ClusterClient(NodeAccess(.dataDirectory(dataPath)))
         var cluster: ClusterOverview? = nil
         var total: Int?? = nil
         do throws(CommandFailure) {
             try client.wait(for: "the node", seconds: 120, terminal) { () throws(CommandFailure) in
-                guard SystemService.isRunning else { throw CommandFailure("the service has stopped") }
+                guard service.isRunning else { throw CommandFailure("the service has stopped") }
                 cluster = try? client.overview()
                 guard let cluster, let own = cluster.member(cluster.reportedBy), own.address != "-" else {
                     return "the node is starting"
@@ -331,27 +368,38 @@ package struct Installation {
                 return client.obstacle(of: own.id, in: cluster, snapshotBytes: total ?? nil)
                     ?? (own.votes || !votes ? nil : "node \(own.id) does not vote yet")
             }
-        } catch { throw SystemService.failure(error.message) }
+        } catch { throw service.failure(error.message) }
         return cluster
+    }
+
+    /// Starts the service and waits until a master has admitted the gateway. Returns false where `start` returns nil.
+    func startGateway(_ terminal: Terminal) throws(CommandFailure) -> Bool {
+        guard startsService, service.isAvailable else { return false }
+        try service.start()
+        try service.awaitGateway(data: dataPath, terminal)
+        return true
     }
 
     var startInstructions: [String] {
         let asUser = SystemService.owner == nil ? "" : "runuser -u \(SystemService.userName) -- "
-        let isService = SystemService.isAvailable && [configPath, dataPath].allSatisfy(SystemService.canUse)
+        let isService = service.isAvailable && [configPath, dataPath].allSatisfy(SystemService.canUse)
         let reason =
             startsService
-            ? "systemd does not run the service ddbnode here, so start the node yourself:" : "Start the node with:"
+            ? "systemd does not run the service \(service.name) here, so start it yourself:"
+            : "Start the \(role.rawValue) with:"
         return [
             reason, "",
             "  "
-                + (isService ? "systemctl enable --now ddbnode" : "\(asUser)ddbnode --config \(shellWord(configPath))"),
+                + (isService
+                    ? "systemctl enable --now \(service.name)" : "\(asUser)ddbnode --config \(shellWord(configPath))"),
         ]
     }
 
     var json: [(String, JSON)] {
         [
             ("config", .text(configPath)), ("data", .text(dataPath)), ("address", .text("\(address)")),
-            ("mysql", .text(sqlAddress?.description)),
+            ("mysql", .text(sqlAddress?.description)), ("dashboard", .text(dashboard)),
+            ("service", .text(service.name)), ("changed", .boolean(true)),
         ]
     }
 }

@@ -23,20 +23,9 @@ enum LocalNetwork {
         return sequence(first: first) { $0.pointee.ai_next }.compactMap { numericHost(of: $0.pointee) }
     }
 
-    /// The address of this machine from which it reaches another. Nothing is sent.
+    /// The address of this machine from which it reaches another.
     static func ownAddress(towards host: String) -> String? {
-        var hints: addrinfo = addrinfo()
-        var list: UnsafeMutablePointer<addrinfo>? = nil
-        hints.ai_socktype = Int32(SOCK_DGRAM.rawValue)
-        guard getaddrinfo(host, "9", &hints, &list) == 0, let entry = list?.pointee else { return nil }
-        defer { freeaddrinfo(list) }
-        let descriptor: Int32 = socket(entry.ai_family, entry.ai_socktype, 0)
-        defer { close(descriptor) }
-        // The entry has room for an address of its family.
-        var length: socklen_t = entry.ai_addrlen
-        guard connect(descriptor, entry.ai_addr, length) == 0, getsockname(descriptor, entry.ai_addr, &length) == 0
-        else { return nil }
-        return numericHost(of: entry)
+        resolve(host).lazy.compactMap(PeerHost.sourceAddress).first
     }
 
     private static func numericHost(of entry: addrinfo) -> String? {

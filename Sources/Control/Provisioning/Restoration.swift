@@ -115,6 +115,7 @@ package struct Restoration {
             (found == nil ? [] : ["mariadb"])
             + (found == nil && request == nil ? [] : [StartFiles.restored, StartFiles.restoring])
         _ = try installation.check(terminal, allowing: others)
+        AppArmorProfile().allow(installation.dataPath, terminal)
         if let request { found = try restore(request, into: installation.dataPath, terminal) }
         guard var directory = found else {
             guard !isClone else {

@@ -11,35 +11,35 @@ import SystemIO
 /// `ddbnode gateway take-over`: at an import's cutover, gives this machine's gateway the loopback port and the socket
 /// of its MariaDB server.
 ///
-/// The server keeps the address at which the cluster reaches it, so it goes on following. Everything is in drop-in
-/// files, which `undo` removes.
+/// The server keeps the address at which the cluster reaches it, so it goes on following. Everything is in
+/// `TakeoverFiles`, which `undo` removes.
 package struct ServerTakeover {
-    private static let unit: String = "mariadb.service"
-    private static let serverDropIn: String = "/etc/systemd/system/mariadb.service.d/ddbnode.conf"
-    private static let gatewayDropIn: String = SystemService.dropInDirectory + "/take-over.conf"
-    private static let optionFiles: [String] = ["/etc/mysql/mariadb.conf.d", "/etc/my.cnf.d"].map {
-        $0 + "/zz-ddbnode.cnf"
-    }
+    private static let unit: String = TakeoverFiles.serverUnit
     /// The cutover sets these variables, which must outlast the restart.
     private static let keptVariables: [String] = [
         "read_only", "event_scheduler", "server_id", "gtid_strict_mode", "replicate_wild_ignore_table",
         "log_bin_trust_function_creators", "binlog_format",
     ]
+    private static let rootAdvice: String =
+        "Root has no login without a password through the gateway. See Migration, \"Jobs that run as root\"."
     private static let cutoverSecondsMax: Int = 86_400, portSecondsMax: Int = 120
     private static let pollMs: Int = 20
 
-    private let data: String
+    private let files: TakeoverFiles = TakeoverFiles()
     private let socket: String
     private let terminal: Terminal
     /// The server's address after the takeover. By default it is the one from which this machine reaches the master.
     package var serverAddress: String?
+    /// Whether it is a success that the work is done already.
+    package var acceptsNoChange: Bool = false
 
     /// - Parameter socket: the path at which applications reach the server.
-    package init(data: String, socket: String, _ terminal: Terminal) {
-        self.data = data
+    package init(socket: String, _ terminal: Terminal) {
         self.socket = socket
         self.terminal = terminal
     }
+
+    private var service: SystemService { files.gateway }
 
     private func systemctl(_ words: String...) throws(CommandFailure) {
         let output: ProcessCommand.Output = ProcessCommand("systemctl", words).run(timeoutSeconds: 3600)
@@ -64,7 +64,7 @@ package struct ServerTakeover {
     }
 
     private func requireServices() throws(CommandFailure) {
-        guard SystemService.isAvailable, ProcessCommand("systemctl", ["cat", Self.unit]).run().code == 0 else {
+        guard service.isAvailable, ProcessCommand("systemctl", ["cat", Self.unit]).run().code == 0 else {
             throw CommandFailure(
                 "this command needs root, on a machine on which systemd has the services ddbnode and mariadb",
                 .usage
@@ -72,25 +72,14 @@ package struct ServerTakeover {
         }
     }
 
-    private static func replace(_ path: String, with lines: [String]) throws(CommandFailure) {
-        do throws(SystemError) {
-            try FileIO.createDirectories(TextFile.parentDirectory(of: path), mode: 0o755)
-            try TextFile.replace(
-                path,
-                with: (["# ddbnode gateway take-over --undo removes this file."] + lines).map { $0 + "\n" }.joined()
-            )
-        } catch { throw CommandFailure("\(path) cannot be written: \(error)") }
-        chmod(path, 0o644)
-    }
-
     // MARK: Taking over
 
     package func run() throws(CommandFailure) {
         try requireServices()
-        guard !FileIO.exists(Self.gatewayDropIn) else {
-            throw CommandFailure("the gateway has taken over already; --undo gives the addresses back")
+        guard !files.hasMovedGateway else {
+            return try terminal.reportNoChange("the gateway has taken over already", isAccepted: acceptsNoChange)
         }
-        let gateway: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(data)))
+        let gateway: ClusterClient = ClusterClient(NodeAccess(.dataDirectory(service.dataPath)))
         guard let status = try? gateway.request(".status"), status["role"] == "gateway",
             let importing = status["importing"], importing != "-"
         else {
@@ -122,8 +111,7 @@ package struct ServerTakeover {
                 .usage
             )
         }
-        guard let file = Self.optionFiles.first(where: { FileTree.isDirectory(TextFile.parentDirectory(of: $0)) }),
-            let port = before["port"].flatMap({ UInt16($0) }),
+        guard files.optionFile != nil, let port = before["port"].flatMap({ UInt16($0) }),
             SystemService.canUse(socket), TextFile.parentDirectory(of: socket).hasPrefix("/run/")
         else {
             throw CommandFailure(
@@ -144,12 +132,12 @@ package struct ServerTakeover {
         let variables: [String: String] = try awaitCutover(gateway)
         let began: ContinuousClock.Instant = .now
         do throws(CommandFailure) {
-            try moveServer(variables, optionFile: file, to: address)
+            try moveServer(variables, to: address)
             try startGateway(at: listen)
         } catch {
             throw CommandFailure(
                 """
-                \(error.message)\nThe cluster has the writes. Remove the cause, and run systemctl restart ddbnode \
+                \(error.message)\nThe cluster has the writes. Remove the cause, and run systemctl restart \(service.name) \
                 mariadb.
                 """
             )
@@ -166,10 +154,11 @@ package struct ServerTakeover {
                 """,
                 "To go back, run ddbnode import revert on a node, and then ddbnode gateway take-over --undo here.",
                 "To stay, run ddbnode import finish on a node, and then systemctl disable --now mariadb here.",
+                Self.rootAdvice,
             ],
             json: .object([
                 ("mysql", .text("\(listen)")), ("socket", .text(socket)), ("server_socket", .text(own)),
-                ("took_ms", .number(tookMs)),
+                ("took_ms", .number(tookMs)), ("changed", .boolean(true)),
             ])
         )
     }
@@ -196,7 +185,7 @@ package struct ServerTakeover {
     }
 
     /// The server gives up its port and its socket at the beginning of its shutdown, which can take long.
-    private func moveServer(_ variables: [String: String], optionFile: String, to address: String)
+    private func moveServer(_ variables: [String: String], to address: String)
         throws(CommandFailure)
     {
         let places: [String] = [
@@ -206,19 +195,8 @@ package struct ServerTakeover {
         let kept: [String] = Self.keptVariables.compactMap { name in
             variables[name].flatMap { $0.isEmpty ? nil : "\(name) = \($0)" }
         }
-        try Self.replace(optionFile, with: ["[mysqld]"] + places + kept)
-        // The server's unit must neither remove the directory of the gateway's socket, nor run its maintenance through
-        // that socket.
-        try Self.replace(Self.serverDropIn, with: ["[Service]", "RuntimeDirectory=", "ExecStartPost="])
-        let folder: String = String(TextFile.parentDirectory(of: socket).dropFirst("/run/".count))
-        let environment: String =
-            "Environment=DDBNODE_MYSQL_LISTEN=127.0.0.1:\(variables["port"] ?? "") DDBNODE_MYSQL_SOCKET=\(socket)"
-        try Self.replace(
-            Self.gatewayDropIn,
-            with: ["[Service]", environment, "RuntimeDirectory=\(folder)", "RuntimeDirectoryPreserve=yes"]
-        )
-        try systemctl("daemon-reload")
-        try systemctl("stop", "--no-block", Self.unit, "ddbnode.service")
+        try files.write(serverOptions: places + kept, port: variables["port"] ?? "", socket: socket)
+        try systemctl("stop", "--no-block", Self.unit, service.unit)
     }
 
     private func startGateway(at listen: NodeAddress) throws(CommandFailure) {
@@ -229,35 +207,35 @@ package struct ServerTakeover {
             }
             SystemThread.pause(milliseconds: Self.pollMs)
         }
-        try systemctl("start", "ddbnode.service")
-        try GatewayJoiner.awaitService(data: data, terminal)
+        try systemctl("start", service.unit)
+        try service.awaitGateway(data: service.dataPath, terminal)
     }
 
     // MARK: Undoing
 
-    package func undo() throws(CommandFailure) {
+    /// - Parameter isForced: whether the server gets the addresses although no revert has given it the cluster's writes.
+    package func undo(isForced: Bool) throws(CommandFailure) {
         try requireServices()
-        let options: String = Self.optionFiles.compactMap { try? TextFile.read($0) }.joined()
-        guard let own = options.firstMatch(of: /\nsocket = (.+)/)?.1 else {
-            throw CommandFailure("the gateway has not taken over from a server on this machine")
-        }
-        let variables: [String: String] = try readVariables(at: String(own))
-        guard variables["read_only"] == "OFF" else {
-            throw CommandFailure(
-                "nothing was changed, because the server is still read-only; run ddbnode import revert on a node first"
+        guard let own = files.serverSocket else {
+            return try terminal.reportNoChange(
+                "the gateway has not taken over from a server on this machine",
+                isAccepted: acceptsNoChange
             )
         }
-        for path in Self.optionFiles + [Self.serverDropIn, Self.gatewayDropIn] { FileIO.removeIfPresent(path) }
-        try systemctl("daemon-reload")
-        try systemctl("restart", "ddbnode.service")
-        var owner: stat = stat()
-        if stat(variables["datadir"] ?? "", &owner) == 0 {
-            try? FileTree.changeOwner(of: TextFile.parentDirectory(of: socket), user: owner.st_uid, group: owner.st_gid)
+        guard isForced || (try? readVariables(at: own))?["read_only"] == "OFF" else {
+            throw CommandFailure(
+                """
+                nothing was changed, because the server is stopped or read-only, and may lack the cluster's writes. \
+                While the import is open, run ddbnode import revert on a node first. After its end, see the manual's \
+                Leaving page; --force makes the server writable with the data that it has.
+                """
+            )
         }
+        files.remove(datadir: TextFile.parentDirectory(of: own))
         try systemctl("restart", Self.unit)
         terminal.result(
             ["The server has its port and \(socket) again, and the gateway has its former address."],
-            json: .object([("socket", .text(socket))])
+            json: .object([("socket", .text(socket)), ("changed", .boolean(true))])
         )
     }
 }

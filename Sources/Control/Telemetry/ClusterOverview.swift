@@ -18,6 +18,7 @@ package struct ClusterOverview: Equatable, Sendable {
         package var isNonVoter: Bool = false
         /// It is empty if this node does not answer, or if it or the node that answered has a release before 0.4.0.
         package var features: [Feature] = []
+        package var serviceName: String?
         /// A phrase that follows "node N".
         package var problem: String?
         package var applied: Position?
@@ -56,7 +57,7 @@ package struct ClusterOverview: Equatable, Sendable {
                 ("database_version", text(databaseVersion)), ("mysql", text(mysqlAddress)), ("health", text(health)),
                 ("progress", text(progress)), ("linked", .boolean(isLinked)), ("master_port", text(masterPortAddress)),
                 ("site", text(site)), ("non_voter", .boolean(isNonVoter)),
-                ("features", text(features.map(\.rawValue).joined(separator: " "))),
+                ("features", text(features.map(\.rawValue).joined(separator: " "))), ("service", .text(serviceName)),
             ]
         }
 
@@ -83,6 +84,7 @@ package struct ClusterOverview: Equatable, Sendable {
             isLinked = values["linked"] == "true"
             masterPortAddress = values["master_port"] ?? ""
             site = values["site"] ?? ""
+            serviceName = values["service"]
             isNonVoter = values["non_voter"] == "true"
             features = (values["features"] ?? "").split(separator: " ").map { Feature(rawValue: String($0)) }
         }

@@ -160,6 +160,7 @@ package struct ClusterSummary: Sendable {
             node.clientCount = report.clientCount
             node.version = report.version
             node.features = report.features
+            node.serviceName = report.serviceName
             node.databaseVersion = report.databaseVersion
             node.mysqlAddress = report.mysqlAddress
             node.masterPortAddress = report.masterPortAddress

@@ -63,6 +63,8 @@ package struct NodeReport: Equatable, Codable, Sendable {
     /// Nil unless the node is a master with a repository.
     package var backups: BackupTimes?
     package var features: [Feature] = []
+    /// The name of the node's systemd service, if it has one.
+    package var serviceName: String?
     /// The sentences of `healthProblems` by their kinds. Release 0.4.0 sends none.
     package var problems: [HealthProblem]?
     /// Whether a backup, a snapshot or a verification has caused this slave's lag. See `PlannedLag`.

@@ -55,7 +55,7 @@ package struct ImportWorker: Sendable {
             case .report: return .report(progress.current.report)
             case .refuse(let reason): return .refused(reason)
             case .check(let source): return .findings(try check(source).all)
-            case .allow(let accounts, let addresses, let isImporting):
+            case .allow(let accounts, let addresses, let isImporting, let reportsNoChange):
                 let hosts: [String] = addresses.compactMap(GatewayAccounts.host)
                 guard hosts.count == addresses.count else {
                     return .refused(
@@ -67,7 +67,7 @@ package struct ImportWorker: Sendable {
                 }
                 return .findings(
                     try GatewayAccounts(cluster: cluster, connection: cluster.connect(nil), isImporting: isImporting)
-                        .allow(accounts, from: hosts)
+                        .allow(accounts, from: hosts).filter { reportsNoChange || $0 != .noChange }
                 )
             case .checkAndStart(let source):
                 let findings: Findings = try check(source)

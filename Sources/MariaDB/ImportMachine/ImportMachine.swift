@@ -62,7 +62,7 @@ package struct ImportMachine: Sendable {
         case checkAndStart(ImportSource)
         /// Log in to the source, and call `sourceAccepted` if that succeeds.
         case renewCredentials(ImportSource)
-        case allow(accounts: [String], addresses: [String], isImporting: Bool)
+        case allow(accounts: [String], addresses: [String], isImporting: Bool, reportsNoChange: Bool)
         /// Ask again shortly. If that has not helped within the time, refuse with the reason.
         case wait(milliseconds: Int, reason: String)
     }
@@ -138,7 +138,7 @@ package struct ImportMachine: Sendable {
         case .status: return .report
         case .check(let source): return .check(source)
         case .start(let source): return admitStart(source, record)
-        case .allow(let accounts, let addresses):
+        case .allow(let accounts, let addresses, let reportsNoChange):
             guard [.none, .following, .copied, .cutOver, .finished, .aborted].contains(record.phase),
                 requestedAction == nil
             else {
@@ -147,7 +147,12 @@ package struct ImportMachine: Sendable {
                     reason: "nothing was changed, because the import is \(record.phase.rawValue) and busy; try again"
                 )
             }
-            return .allow(accounts: accounts, addresses: addresses, isImporting: record.phase.refusesWrites)
+            return .allow(
+                accounts: accounts,
+                addresses: addresses,
+                isImporting: record.phase.refusesWrites,
+                reportsNoChange: reportsNoChange == true
+            )
         case .verify, .recopy, .cutover: allowed = [.following, .copied]
         case .abort: allowed = [.copying, .following, .copied, .cuttingOver, .aborting, .reverted]
         case .revert: allowed = [.cutOver]

@@ -19,6 +19,7 @@ import SessionRuntime
 import Slave
 import Snapshots
 import StatementGate
+import SystemIO
 import Telemetry
 
 /// Describes the node: to its sessions (`facts`), to operators (`statusFields`, `health`) and to monitoring (`report`).
@@ -349,6 +350,7 @@ extension NodeReporter: MonitoredNode {
         report.startedAtUnixMs = startedAtUnixMs
         report.hasHealthProblem = health.problem != nil
         report.healthText = health.text
+        report.serviceName = ProcessEnvironment.serviceName
         report.problems = localProblems
         report.healthProblems = (report.problems ?? []).map(\.text).joined(separator: " ")
         report.progressText = progressMessage

@@ -56,6 +56,22 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         return address.hasPrefix("127.") || address == "::1" ? nil : address
     }
 
+    /// Returns the address from which this machine reaches a numeric address. It sends nothing, and never blocks.
+    package static func sourceAddress(towards host: String) -> String? {
+        guard let target = Resolver.address(numeric: host, port: 9) else { return nil }
+        let descriptor: Int32 = socket(target.family, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        defer { close(descriptor) }
+        guard target.withPointer({ connect(descriptor, $0, $1) }) == 0 else { return nil }
+        var storage: sockaddr_storage = sockaddr_storage()
+        var size: socklen_t = socklen_t(MemoryLayout<sockaddr_storage>.size)
+        let source: SocketAddress? = withUnsafeMutablePointer(to: &storage) {
+            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                getsockname(descriptor, $0, &size) == 0 ? SocketAddress($0, size) : nil
+            }
+        }
+        return source?.numericHost.map { String($0.prefix { $0 != "%" }) }
+    }
+
     package var description: String {
         switch addressBytes.count {
         case 4: addressBytes.map { "\($0)" }.joined(separator: ".")

@@ -17,6 +17,12 @@ package enum ProcessEnvironment {
         return variables
     }
 
+    /// The systemd service that runs this process, if it is one of the package's.
+    package static let serviceName: String? = {
+        let bytes: [UInt8] = (try? FileIO.readAll("/proc/self/cgroup", bytesMax: 1 << 16)) ?? []
+        return String(decoding: bytes, as: UTF8.self).firstMatch(of: /\/(ddbnode[a-z-]*)\.service/).map { String($0.1) }
+    }()
+
     package static var hostName: String {
         var name: [CChar] = [CChar](repeating: 0, count: 256)
         gethostname(&name, name.count - 1)

@@ -44,7 +44,8 @@ package final class ClientIdentity {
 
     package let clientNumber: UInt64
     /// The client's address is stored at the start, because it cannot be read from a broken connection.
-    package let host: PeerHost, remoteAddress: String?
+    package let host: PeerHost
+    package private(set) var remoteAddress: String?
     package var authMethod = AuthMethod.account
     /// Nil if the client's statements run as the node's shared client account.
     package private(set) var account: DatabaseAccount? { didSet { hasAccount = account != nil } }
@@ -146,6 +147,9 @@ package final class ClientIdentity {
     private func scheduleRetry(_ attempt: @escaping () -> Void) {
         node.loop.after(milliseconds: Self.retryDelayMs) { [self] in if isConnected { attempt() } }
     }
+
+    /// A gateway that connects through loopback counts as coming from its machine's address.
+    package func belongsToGateway(at address: String?) { remoteAddress = remoteAddress ?? address }
 
     private func auditFailedLogin(of user: String) {
         let details = [

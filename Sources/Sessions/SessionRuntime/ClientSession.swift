@@ -241,6 +241,7 @@ package final class ClientSession: IterationEndWork {
                 version: offered,
                 environment.node
             )
+            identity.belongsToGateway(at: admission?.address)
         }
     }
 

@@ -67,6 +67,8 @@ package import SystemIO
     /// The first master's ID defaults to 1.
     private static func defaultID(_ role: NodeKind) -> NodeID? { role == .master ? NodeID(rawValue: 1) : nil }
 
+    /// This file stays after a process has released its lock.
+    package nonisolated static let lockName: String = "node.lock"
     /// The file with which `ddbnode export` keeps a node from starting again.
     package nonisolated static let exportMarker: String = "exported"
 
@@ -152,7 +154,7 @@ package import SystemIO
 
     /// Returns a descriptor that holds the directory's lock until it is closed.
     package nonisolated static func acquireLock(_ path: String) throws(Problem) -> Int32 {
-        let file = path + "/node.lock"
+        let file = path + "/" + lockName
         let descriptor = Glibc.open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(SystemError("open \(file)")) }
         // A child process of a node that was just killed may still hold the lock.

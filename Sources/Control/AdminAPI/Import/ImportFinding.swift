@@ -7,6 +7,8 @@ package struct ImportFinding: Equatable, Codable, Sendable {
 
     package static let columns: [String] = ["severity", "check", "message", "fix"]
 
+    package static let noChange: ImportFinding = ImportFinding(.warning, check: "no-change", message: "", fix: "")
+
     package let severity: Severity
     /// The kind of the finding, as a name for programs.
     package let check: String

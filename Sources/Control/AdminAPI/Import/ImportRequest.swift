@@ -57,7 +57,8 @@ package enum ImportRequest: Equatable, Codable, Sendable {
     case revert
     case finish(force: Bool)
     /// Serves `ddbnode gateway allow`, with or without an import.
-    case allow(accounts: [String], addresses: [String])
+    /// With `reportsNoChange`, the reply has `ImportFinding.noChange` if every copy was up to date.
+    case allow(accounts: [String], addresses: [String], reportsNoChange: Bool? = nil)
 
     package var action: ImportAction {
         switch self {

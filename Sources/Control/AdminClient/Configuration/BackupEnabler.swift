@@ -20,6 +20,8 @@ package struct BackupEnabler {
     package var addressing: BackupSettings.Addressing?
     /// Further keys to set with the repository.
     package var schedules: [String: String?] = [:]
+    /// Whether the command ends after the test if the cluster has these settings, and a drill has passed.
+    package var skipsIfDone: Bool = false
 
     package init(_ client: ClusterClient, _ terminal: Terminal, _ wanted: BackupSettings) {
         self.client = client
@@ -45,7 +47,8 @@ package struct BackupEnabler {
         let access: [String: String?] = RepositoryAccess.changes(given: try entries(key: key), former: former)
         let changes: ConfigChange = ConfigChange(access, isBackupAccess: true)
         let nodes: [Int] = session.cluster.members.filter { !$0.isWitness }.map(\.id)
-        do throws(CommandFailure) { try prove(changes, on: nodes) } catch {
+        let provenNodes: Set<Int>
+        do throws(CommandFailure) { provenNodes = try prove(changes, on: nodes) } catch {
             let kept: [String] = former.keys.filter { access[$0] == nil }.sorted()
             let advice: String =
                 "\nThe test used the cluster's \(kept.joined(separator: ", ")). "
@@ -54,7 +57,9 @@ package struct BackupEnabler {
         }
         terminal.say("The test of \(location) has passed on \(nodeList(nodes)).")
         if isNew, let key, let path = wanted.keyFile { try createSecretFile(path, key) }
-        let keyPath: String? = try session.apply(changes)[master]?["backup.keyFile"]?.value
+        let isDone: Bool = skipsIfDone && provenNodes.contains(master)
+        let reports: [Int: ConfigReport] = isDone ? session.reports : try session.apply(changes)
+        let keyPath: String? = reports[master]?["backup.keyFile"]?.value
         let copy: String? = key == nil ? nil : wanted.keyFile ?? keyPath.map { "\($0) on node \(master)" }
         terminal.say(
             copy.map {
@@ -62,7 +67,7 @@ package struct BackupEnabler {
             }
                 ?? "The repository stays unencrypted. A new location would get a key."
         )
-        do throws(CommandFailure) { try BackupClient(client, terminal).prove() } catch {
+        do throws(CommandFailure) { if !isDone { try BackupClient(client, terminal).prove() } } catch {
             throw CommandFailure(
                 "backups are turned on, but \(error.message)\nCorrect that, and run the command again."
             )
@@ -73,6 +78,7 @@ package struct BackupEnabler {
                 ("repository", .text(location)), ("encrypted", .boolean(key != nil)),
                 ("key_file", .text(key == nil ? nil : wanted.keyFile ?? keyPath)),
                 ("nodes", .list(nodes.map { .number($0) })),
+                ("changed", .boolean(!isDone || isNew && key != nil && wanted.keyFile != nil)),
             ])
         )
     }
@@ -110,11 +116,15 @@ package struct BackupEnabler {
         return bytes
     }
 
-    private func prove(_ changes: ConfigChange, on nodes: [Int]) throws(CommandFailure) {
+    /// Returns the nodes that have these settings already, and know of a drill.
+    private func prove(_ changes: ConfigChange, on nodes: [Int]) throws(CommandFailure) -> Set<Int> {
+        var proven: Set<Int> = []
         let token: UInt64 = .random(in: 0 ... .max)
         func send(_ step: RepositoryProbe.Step, to node: Int) throws(CommandFailure) -> String? {
             let probe: RepositoryProbe = RepositoryProbe(step, token: token, nodes: nodes)
-            return try client.send(.config(.probeBackup(changes, probe: probe)), to: node)["key"]
+            let reply: AdminReply = try client.send(.config(.probeBackup(changes, probe: probe)), to: node)
+            if reply["proven"] == "yes" { proven.insert(node) }
+            return reply["key"]
         }
         var keys: [Int: String] = [:]
         defer { for node in keys.keys { _ = try? send(.remove, to: node) } }
@@ -131,7 +141,7 @@ package struct BackupEnabler {
                 throw CommandFailure(([head] + failures + advice(for: failures.joined())).joined(separator: "\n"))
             }
         }
-        guard Set(keys.values).count > 1 else { return }
+        guard Set(keys.values).count > 1 else { return proven }
         throw CommandFailure(
             "nothing was changed, because the nodes' own configurations give them different keys; "
                 + "take backup.keyFile out of them, and reload the nodes"

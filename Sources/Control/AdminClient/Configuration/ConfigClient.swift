@@ -301,11 +301,18 @@ package struct ConfigClient {
                 "no node is in site \(site); the sites are \(session.cluster.siteNames.joined(separator: ", "))"
             )
         }
+        let hasChanged: Bool = all.contains { node, setting in
+            let former: ConfigReport.Setting? = session.reports[node]?[setting.key]
+            return former?.clusterValue != setting.clusterValue || former?.value != setting.value
+        }
+        let hasRemoved: Bool = changes.contains { key, value in
+            value == nil && session.reports.values.contains { $0[key]?.clusterValue != nil }
+        }
         terminal.result(
             lines,
             json: .object([
                 ("nodes", .list(all.map(json))), ("need_restart", .list(pending.sorted().map { .number($0) })),
-                ("unanswered", .list(absent.map { .number($0) })),
+                ("unanswered", .list(absent.map { .number($0) })), ("changed", .boolean(hasChanged || hasRemoved)),
             ])
         )
     }

@@ -59,6 +59,7 @@ struct AccountCheck {
                 naming: account.plainName + ":gateway"
             )
         }
+        try checkRoot()
         findings.add(try Account.unlistedGrants(on: source))
         try checkDefiners()
         if source.isMariaDB {
@@ -72,6 +73,24 @@ struct AccountCheck {
                 "Grant their privileges directly, and clear mandatory_roles."
             )
         }
+    }
+
+    /// Nothing shows whether a job uses the account, because it connects only while it runs.
+    private func checkRoot() throws(OperationFailure) {
+        guard try Account.list(on: source).contains(where: { $0.plainName == "root@localhost" }) else { return }
+        findings.add(
+            .warning,
+            "root-login",
+            """
+            The account root@localhost is not imported. Once a gateway has this server's socket, a job that runs as root, \
+            such as a nightly mariadb-dump, gets error 1045.
+            """,
+            """
+            If there is such a job, run CREATE USER dump@localhost IDENTIFIED BY '<password>'; GRANT SELECT, SHOW VIEW, \
+            TRIGGER, EVENT, LOCK TABLES ON *.* TO dump@localhost on the source. Put that login under [mariadb-dump] in \
+            /root/.my.cnf, and run ddbnode gateway allow dump@localhost after ddbnode import start.
+            """
+        )
     }
 
     private func checkPlugins(_ accounts: [Account]) throws(OperationFailure) {

@@ -27,7 +27,8 @@ struct GatewayAccounts {
         return GatewayLogins.isLocal(spelled) ? nil : spelled
     }
 
-    /// Nothing is changed unless every name is that of one local account. Returns the grants that a copy lacks.
+    /// Nothing is changed unless every name is that of one local account. Returns the grants that a copy lacks, or
+    /// `ImportFinding.noChange`.
     ///
     /// - Parameter names: each is `user@host`, or a user with one local account.
     func allow(_ names: [String], from addresses: [String]) throws(OperationFailure) -> [ImportFinding] {
@@ -64,13 +65,27 @@ struct GatewayAccounts {
         }
         if copies.isEmpty { try GatewayAccountList.create(on: connection) }
         var findings: [ImportFinding] = []
+        var hasChanged: Bool = false
         for original in originals.values {
             for address in addresses {
                 try GatewayAccountList.add(original, at: address, on: connection)
+                let existing: Account? = all.first { $0.user == original.user && $0.host == address }
+                // While an account is replaced, its sessions lack their privileges.
+                if let existing, try definition(of: existing) == definition(of: original) { continue }
+                hasChanged = true
                 findings += try copy(original, to: address)
             }
         }
-        return findings
+        return hasChanged ? findings : [.noChange]
+    }
+
+    /// Returns the statements that would create the account, without its name.
+    private func definition(of listed: Account) throws(OperationFailure) -> [[UInt8]] {
+        var account: Account = listed
+        try account.read(from: connection)
+        let login: [String] = account.login.map { $0.replacing(account.quotedName, with: "") }
+        let statements: [String] = login + account.grants.map { $0.grantSQL(to: "") }.sorted()
+        return (statements + ["\(account.passwordTime ?? 0)"]).map { Array($0.utf8) }
     }
 
     /// Gives the copies the changes of their originals. A source that follows the cluster receives them in this way.

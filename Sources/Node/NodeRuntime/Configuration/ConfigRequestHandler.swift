@@ -15,6 +15,7 @@ import NodeCore
 import Slave
 import StatementGate
 import SystemIO
+import Telemetry
 
 /// Answers a `ConfigRequest`.
 @LoopActor struct ConfigRequestHandler {
@@ -230,13 +231,15 @@ import SystemIO
             try? FileTree.remove(files)
             throw error
         }
+        let isStored: Bool = change.values.allSatisfy { context.clusterConfiguration[$0.key] == $0.value }
+        let isProven: Bool = isStored && (node.backup.times?.lastDrillMs ?? 0) > 0
         node.repositoryTester.run(probe, on: backup) { result in
             try? FileTree.remove(files)
             let hint: String =
                 Restart.keepsOldSandbox
                 ? "; this process predates the installed unit, so run systemctl restart ddbnode there" : ""
             done(
-                result.map { .values(["key": $0]) }.mapError {
+                result.map { .values(["key": $0, "proven": isProven ? "yes" : "no"]) }.mapError {
                     ReplyError(.badRequest, $0.messageText + ($0.messageText.contains("Read-only") ? hint : ""))
                 }
             )

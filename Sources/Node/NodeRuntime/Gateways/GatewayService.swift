@@ -21,7 +21,8 @@ import Telemetry
     @LoopActor private final class Link {
         let channel: GatewayChannel
         let keyID: String?
-        let address: String
+        /// It is nil for a gateway on this machine, until `machineAddress` is known.
+        var remoteAddress: String?
         var report: GatewayMessage.Report?
         var heardAtMs: Int = EventLoop.nowMs()
         var sentAtMs: Int = 0
@@ -33,8 +34,10 @@ import Telemetry
         init(_ channel: GatewayChannel) {
             self.channel = channel
             keyID = channel.channel.transport?.gatewayKeyID
-            address = PeerHost.remoteAddress(of: channel.channel.descriptor) ?? "local"
+            remoteAddress = PeerHost.remoteAddress(of: channel.channel.descriptor)
         }
+
+        var address: String { remoteAddress ?? "local" }
     }
 
     private static let linksMax: Int = 2048
@@ -130,6 +133,16 @@ import Telemetry
         }
     }
 
+    /// The address at which the other members see a gateway on this machine, or nil if all are on loopback. With it, a
+    /// login's host is the same on every master.
+    private var machineAddress: String? {
+        let hosts: [String] = context.membership.memberSet.members.filter { $0.id != context.id }.map(\.address.host)
+        let addresses: [String] = hosts.flatMap {
+            HostAddresses.isNumeric($0) ? [$0] : HostAddresses.shared.lastAddresses(of: $0)
+        }
+        return addresses.lazy.filter { !GatewayLogins.isLocal($0) }.compactMap(PeerHost.sourceAddress).first
+    }
+
     // MARK: Links
 
     func accept(_ channel: Channel, version: Int, rest: [UInt8]) {
@@ -160,6 +173,7 @@ import Telemetry
                 return links.removeValue(forKey: number)?.channel.close() ?? ()
             }
             link.report = report
+            link.remoteAddress = link.remoteAddress ?? machineAddress
             link.heardAtMs = EventLoop.nowMs()
             if link.sentHeartbeat?.slot != nil { _ = renewLease(of: link) }
             guard let key = context.encryption.renewedGatewayKey(for: link.channel.channel), key != link.sentKey else {
@@ -276,7 +290,13 @@ import Telemetry
         )
         guard let slot else { return nil }
         node.clients.sharedState.setAdmission(
-            AdmittedGateway(instance: report.instance, name: report.name, slot: slot, keyID: link.keyID),
+            AdmittedGateway(
+                instance: report.instance,
+                name: report.name,
+                slot: slot,
+                keyID: link.keyID,
+                address: link.remoteAddress
+            ),
             of: report.instance
         )
         return slot

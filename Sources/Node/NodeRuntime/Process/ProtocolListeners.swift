@@ -177,6 +177,8 @@ import SystemIO
 
     /// Closes the listeners, except those for HTTP, which stay open until the process exits.
     func close() {
+        // No successor can have replaced the socket while it accepts connections.
+        if !listeners.isEmpty, !socketPath.isEmpty { unlink(socketPath) }
         for listener in listeners { listener.close() }
         listeners = []
     }
