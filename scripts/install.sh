@@ -47,6 +47,11 @@ python3 "$root/scripts/lib/manpages.py" "$binary" "$stage/share/man/man1"
 "$binary" --generate-completion-script zsh >"$stage/share/zsh/site-functions/_ddbnode"
 unit=$(<"$root/scripts/systemd/ddbnode.service")
 printf '%s\n' "${unit//\/usr\/local/"$prefix"}" >"$stage/lib/systemd/system/ddbnode.service"
+# The second role on a machine has a unit and paths of its own.
+for role in node gateway; do
+    sed -E "s#(/etc/|StateDirectory=)ddbnode#&-$role#; s#^(Description=).*#\\1ddbnode, the $role on a machine that has both roles#" \
+        "$stage/lib/systemd/system/ddbnode.service" >"$stage/lib/systemd/system/ddbnode-$role.service"
+done
 cp "$root/scripts/systemd/ddbnode.sysusers" "$stage/lib/sysusers.d/ddbnode.conf"
 cp -r "$root"/{README.md,CHANGELOG.md,LICENSE,Docs,node.json.example} "$stage/share/doc/ddbnode/"
 
@@ -66,6 +71,7 @@ done < <(find "$stage" -type f -printf '%P\0')
 if [ "$prefix" = /usr/local ] && [ -d /run/systemd/system ]; then
     "${as_owner[@]}" systemd-sysusers "$prefix/lib/sysusers.d/ddbnode.conf"
     "${as_owner[@]}" systemctl daemon-reload
+    [ ! -d /etc/needrestart ] || "${as_owner[@]}" install -D -m 644 "$root/scripts/systemd/needrestart.conf" /etc/needrestart/conf.d/ddbnode-local.conf
 fi
 say "installed $("$prefix/bin/ddbnode" --version) as $prefix/bin/ddbnode"
 [[ ":$PATH:" == *":$prefix/bin:"* ]] || say "add $prefix/bin to PATH"

@@ -39,7 +39,16 @@ mkdir -p "$work/ddbnode" "$output"
 cp -r "$root/scripts/debian" "$work/ddbnode/"
 DDBNODE=$binary DESTDIR=$work/ddbnode/stage "$root/scripts/install.sh" --prefix /usr
 cd "$work/ddbnode"
-for script in postinst prerm postrm; do cp "debian/$script" "debian/ddbnode-gateway.$script"; done
+cp "$root/scripts/systemd/needrestart.conf" debian/
+shared=$(echo /usr/bin/ddbnode /lib/systemd/system/ddbnode{,-node,-gateway}.service /usr/lib/sysusers.d/ddbnode.conf /usr/share/man/man1/ddbnode{,-join}.1.gz \
+    /usr/share/{bash-completion/completions/ddbnode,fish/vendor_completions.d/ddbnode.fish,zsh/vendor-completions/_ddbnode})
+for script in preinst postinst prerm postrm; do
+    for pair in ddbnode:ddbnode-gateway ddbnode-gateway:ddbnode; do
+        { printf '#!/bin/sh\nset -e\n\n'; tail -n +2 debian/functions; echo; cat "debian/$script"; } |
+            sed "s|@PACKAGE@|${pair%:*}|; s|@OTHER@|${pair#*:}|; s|@SHARED@|$shared|" >"debian/${pair%:*}.$script"
+    done
+    rm "debian/$script"
+done
 control=$(<debian/control)
 printf '%s\n' "${control//@MAINTAINER@/"$maintainer"}" >debian/control
 printf 'ddbnode (%s) stable; urgency=medium\n\n  * The file changelog-releases.md lists the changes.\n\n -- %s  %s\n' \

@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top alarms'
 # The unit and component suites that try thousands of generated inputs, or start many servers.
 exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
 exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
@@ -239,11 +239,11 @@ part() {
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) report "$1" 1 ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
-        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8; scripts/test/rig.sh lifetime ;;
+        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8; scripts/test/rig.sh lifetime; scripts/test/rig.sh sharing ;;
         rig:short) say "== $1"; scripts/test/rig.sh ;;
         rig:package) say "== $1"; scripts/test/rig.sh --unoptimized sandbox replay ;;
         generated | generated:*) report "$1" 6 ;;
-        options) report options 1 ;;
+        options | alarms) report "$1" 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
         build-tests) build_tests ;;
         *) "$1" ;;
@@ -296,7 +296,7 @@ in_memory() {
 
 cd "$root"
 default="lint unit component smoke $default_parts"
-all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity rig suite drivers capture benchmark options 11.8 release'
+all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity alarms rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= pattern= long_suites= may_skip=yes

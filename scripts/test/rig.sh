@@ -26,12 +26,15 @@ The short form:
   hangs          a node or a gateway reports a hung event loop, and the watchdog restarts it
   firewall       join and doctor find a node port that is closed in one direction
   operations     the package's files, its upgrade and removal, backups, rotations, a new machine and a second site
+  alarms         a lost slave, gateway, repository, disk and majority give one alarm each, and \$MINUTES (default: 0) of routine work none
+  playbook       the manual's Ansible playbook, twice
   upgrade        a rolling upgrade from the latest release, and a restore of the archive that both have written
   keepalived     the manual's example moves a virtual IP
   distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
 
 These run only if they are named:
   lifetime       a PHP application moves in from one machine, is upgraded to Debian 13 with a revert and a power failure, and leaves
+  sharing        that application's machine becomes the third node beside a gateway of the latest release, and takes the data at the end
   sizes          times and counts of operations on 10,000 tables, beside a tenth of that; \$DATABASES (default: 1000) have ten tables each
   soak           memory, descriptors and files level off in \$MINUTES (default: 120) of logins, DDL, switchovers and gateway restarts
 
@@ -50,7 +53,8 @@ TEXT
 misused() { printf 'rig.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 
 short=(sandbox logins names mysqltest drivers replay faults restore)
-long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore hangs firewall operations upgrade keepalived distance)
+long=(sandbox logins names mysqltest drivers replay faults applications frameworks percona incidents restore hangs firewall operations alarms playbook upgrade
+    keepalived distance)
 form=short suite=bookworm commit='' unoptimized='' scenarios=()
 while [ $# -gt 0 ]; do
     case $1 in
@@ -59,7 +63,7 @@ while [ $# -gt 0 ]; do
         --unoptimized) unoptimized=yes ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8"; suite=trixie; shift ;;
         --release) [ -n "${2:-}" ] || misused "--release takes a commit"; commit=$2; shift ;;
-        *) [[ " ${long[*]} lifetime sizes soak " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
+        *) [[ " ${long[*]} lifetime sharing sizes soak " == *" $1 "* ]] || misused "there is no scenario $1"; scenarios+=("$1") ;;
     esac
     shift
 done
@@ -73,6 +77,7 @@ packages+=(python3 git iproute2 systemd-container debootstrap curl)
 if wants applications; then packages+=(php-cli php-mysql php-xml php-mbstring php-intl php-gd php-getid3); fi
 if wants frameworks; then packages+=(python3-dev python3-venv gcc libestr0 libfastjson4); fi
 if wants keepalived; then packages+=(keepalived); fi
+if wants playbook; then packages+=(ansible-core); fi
 if wants incidents; then packages+=(strace); fi
 if wants percona; then packages+=(percona-toolkit); fi
 install_packages

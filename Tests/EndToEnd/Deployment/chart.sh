@@ -44,8 +44,9 @@ json.dump({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec
         kubectl create --dry-run=server --validate=strict --filename -
 }
 
-helm lint --strict --quiet "$chart"
-helm template db "$chart" | kubectl create --dry-run=server --validate=strict --filename - >/dev/null
+helm lint --strict --quiet "$chart" --set auth.existingSecret=mine
+if helm template db "$chart" >/dev/null 2>&1; then fail "a rendering without a cluster has generated a secret"; fi
+helm template db "$chart" --set auth.existingSecret=mine | kubectl create --dry-run=server --validate=strict --filename - >/dev/null
 helm install db "$chart" >/dev/null
 admit_pod statefulset/db-ddbnode
 expect db-ddbnode-2.db-ddbnode-nodes:7001 kubectl get configmap db-ddbnode-peers --output yaml
@@ -56,12 +57,16 @@ template=$(pod_template)
 helm upgrade db "$chart" --set replicas=5 >/dev/null
 [ "$(pod_template)" = "$template" ] || fail "a change of replicas would restart the pods"
 [ "$(kubectl get secret db-ddbnode --output 'jsonpath={.data}')" = "$secret" ] || fail "an upgrade changed the generated secret"
+expect '"DDBNODE_FAILOVER_WHEN_UNAVAILABLE","value":"disconnect"' pod_template
+kubectl patch statefulset db-ddbnode --subresource status --type merge --patch '{"status": {"replicas": 5, "readyReplicas": 4}}' >/dev/null
+if helm upgrade db "$chart" --set replicas=5,image.tag=next >/dev/null 2>&1; then fail "an upgrade has begun while a pod is down"; fi
+helm upgrade db "$chart" --set replicas=5,image.tag=next,upgradeWhilePodIsDown=true >/dev/null
 
 helm install other "$chart" --set auth.existingSecret=mine,auth.database=shop,auth.user=app,antiAffinity=preferred,initScriptsConfigMap=schema \
     --set 'persistence.storageClass=fast,extraEnv[0].name=DDBNODE_TLS_CLIENTS,extraEnv[0].value=require' >/dev/null
 admit_pod statefulset/other-ddbnode
 if kubectl get secret other-ddbnode 2>/dev/null; then fail "the chart generated a secret although one was named"; fi
-if helm template db "$chart" --set replicas=0 >/dev/null 2>&1; then fail "the schema accepts an invalid value"; fi
+if helm template db "$chart" --set replicas=0,auth.existingSecret=mine >/dev/null 2>&1; then fail "the schema accepts an invalid value"; fi
 
 kubectl create --validate=strict --warnings-as-errors --filename "$chart/examples/gateway-sidecar.yaml" >/dev/null
 admit_pod deployment/application

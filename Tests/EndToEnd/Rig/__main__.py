@@ -14,6 +14,7 @@ from ScriptHarness.cluster import ROOT
 from ScriptHarness.rig import Rig, rig
 
 from . import (
+    alarms,
     applications,
     distance,
     faults,
@@ -27,8 +28,10 @@ from . import (
     operations,
     oracles,
     percona,
+    playbook,
     restore,
     sandbox,
+    sharing,
     sizes,
     soak,
     upgrade,
@@ -39,7 +42,8 @@ SCENARIOS: dict[str, Callable[[Rig, bool], str]] = {
     "sandbox": sandbox.run, "logins": oracles.logins, "names": names.run, "mysqltest": oracles.mysqltest, "drivers": oracles.drivers,
     "replay": oracles.replay, "faults": faults.run, "applications": applications.run, "percona": percona.run, "restore": restore.run,
     "firewall": firewall.run, "operations": operations.run, "upgrade": upgrade.run, "keepalived": keepalived.run, "distance": distance.run,
-    "frameworks": frameworks.run, "sizes": sizes.run, "soak": soak.run, "lifetime": lifetime.run, "incidents": incidents.run, "hangs": hangs.run}
+    "frameworks": frameworks.run, "sizes": sizes.run, "soak": soak.run, "lifetime": lifetime.run, "incidents": incidents.run, "hangs": hangs.run,
+    "alarms": alarms.run, "playbook": playbook.run, "sharing": sharing.run}
 
 
 @exit_on_failure("rig")

@@ -16,6 +16,8 @@ from ScriptHarness.roots import install_layer
 from .operations import expect
 
 DOWNTIME_SECONDS_MAX = 5
+# The machine has no route to a mirror, so it also gets what the package ddbnode needs.
+SOFTWARE = "mariadb-server php-cli php-mysql mariadb-backup libcurl4 ca-certificates"
 SOURCE = """CREATE DATABASE shop; USE shop; CREATE TABLE counter (id INT PRIMARY KEY, n INT); INSERT INTO counter VALUES (1, 0);
     CREATE TABLE orders (id INT PRIMARY KEY); CREATE TABLE old (name VARCHAR(20) PRIMARY KEY) CHARSET utf8mb4; INSERT INTO old VALUES ('a');
     CREATE TABLE new LIKE old; CREATE USER shop@localhost IDENTIFIED BY 'the-password-of-shop'; GRANT ALL ON shop.* TO shop@localhost;
@@ -29,10 +31,10 @@ WRITERS = {"localhost": 0, "127.0.0.1": 1_000_000}
 class Shop:
     """The application's machine, which has a stock server."""
 
-    def __init__(self, rig: Rig) -> None:
-        files = {"gateway.deb": package(rig.packages, "ddbnode-gateway")}
+    def __init__(self, rig: Rig, packages: Path) -> None:
+        files = {"gateway.deb": package(packages, "ddbnode-gateway")}
         with entered(OUTSIDE):
-            layers = install_layer(rig.home / "shop-layer", rig.node_layers[-1], files, f"{INSTALL} mariadb-server php-cli php-mysql ./gateway.deb")
+            layers = install_layer(rig.home / "shop-layer", rig.node_layers[-1], files, f"{INSTALL} {SOFTWARE} ./gateway.deb")
         self.machine = rig.add_machine("shop", 11, layers)
         self.machine.write("/etc/mysql/mariadb.conf.d/60-own.cnf", "[mysqld]\nbind_address = 0.0.0.0\nlog_bin = old-bin\nbinlog_format = ROW\n")
         self.machine.power_on()
@@ -174,7 +176,7 @@ def leave(rig: Rig) -> Machine:
 
 def run(rig: Rig, _: bool) -> str:
     require(rig.suite == "bookworm", "this scenario begins on Debian 12")
-    shop = Shop(rig)
+    shop = Shop(rig, rig.packages)
     downtime = move_in(rig, shop)
     began = shop.await_writes()
     rig.command("config", "set", "database.options.max_allowed_packet", "48M")

@@ -102,7 +102,7 @@ class Machine:
 
         self.leader = wait(f"{self.name} starts systemd", find_leader, 30, 0.05)[0]
         wait(f"{self.name} boots", lambda: self.run("systemctl", "is-active", "basic.target"))
-        follower = [*self.entering(), "journalctl", "--boot", "--follow", "--lines=all", "--output=cat", "--unit=ddbnode"]
+        follower = [*self.entering(), "journalctl", "--boot", "--follow", "--lines=all", "--output=cat", "--unit=ddbnode*"]
         self.followers = [spawn(self.log("ddbnode"), follower)]
         for name, command in self.programs.items():
             self.add_program(name, command)

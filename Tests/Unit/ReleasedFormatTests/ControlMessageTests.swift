@@ -49,6 +49,7 @@ struct ControlMessageTests {
         report.settings = SettingsSummary()
         report.features = [.controlMessages, .orderedConfiguration]
         report.gateways = [GatewayStatus(name: "g", address: "h:1", keyID: "k", version: "v", clientCount: 1)]
+        let receiver = AlarmReceiver(webhook: "http://w", format: .ntfy, heartbeat: "http://h")
         let admin: [AdminRequest] = [
             .features, .config(.get), .config(.variable(name: "v")), .config(.history), .config(.change(change)),
             .config(.check(change)), .config(.backupKey),
@@ -66,6 +67,8 @@ struct ControlMessageTests {
             .importing(.cutover(CutoverOptions(reverse: true))), .importing(.abort), .importing(.revert),
             .importing(.finish(force: true)), .rotate(.use, secret: "s"), .upgradeState, .sessions,
             .activity(since: time, until: time), .importing(.allow(accounts: ["a"], addresses: ["h"])),
+            .importing(.allow(accounts: ["a"], addresses: ["h"], reportsNoChange: true)),
+            .alarms(.describe(comparing: nil)), .alarms(.store(receiver)), .alarms(.test(nil)), .alarms(.dismissGateways("g")),
         ]
         let done = BackupJobStatus.done(
             bases: [CreatedBase(position: "p", history: "h")],
@@ -96,7 +99,7 @@ struct ControlMessageTests {
         ]
         let monitoring: [MonitoringRequest] = [
             .report, .samples(afterMs: 1), .events, .digests(most: 1), .sessions, .pause(node), .pause(nil),
-            .acknowledge, .incident(time: "t", what: "failover", details: "{}"),
+            .acknowledge, .incident(time: "t", what: "failover", details: "{}"), .restarting(startedAtUnixMs: 1),
         ]
         let verifying: [VerifyRequest] = [
             .listNodes, .prepareSnapshot, .listTables(database: "d", table: "t", after: table),
@@ -134,7 +137,8 @@ struct ControlMessageTests {
             .heartbeat(.init(epoch: 2, knowsMaster: true, electionTimeoutMs: 1000, slot: 1)),
             .members(cluster: "c", addresses: ["u": address]),
             .defaults(version: "v", replay: "all", variables: ["a": "b"]), .kill(request: 1, kill: kill),
-            .renewedKey("k"), .revoked, .lockClaimsSettled(epoch: 2),
+            .renewedKey("k"), .revoked, .lockClaimsSettled(epoch: 2), .stopping,
+            .alarms(receiver: receiver, delayMs: 1), .testAlarm(request: 1, receiver: nil), .alarmTested(request: 1, failure: ""),
         ]
         let nested: [PeerRequest] =
             elections.map { .election($0) } + monitoring.map { .monitoring($0) } + verifying.map { .verify($0) }

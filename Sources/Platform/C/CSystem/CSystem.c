@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <math.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -239,4 +240,9 @@ int ddb_sync_filesystem(int descriptor) {
 
 int ddb_begin_sync(int descriptor) {
     return sync_file_range(descriptor, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
+// The Swift runtime refers to this function, whose current version would be the program's only need of glibc 2.35.
+__attribute__((visibility("hidden"))) float hypotf(float x, float y) {
+    return isinf(x) || isinf(y) ? INFINITY : (float)sqrt((double)x * x + (double)y * y);
 }

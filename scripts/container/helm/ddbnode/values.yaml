@@ -11,10 +11,17 @@ replicas: 3
 
 auth:
   # A Secret with the keys cluster-secret, root-password and, if "user" is set, password. If this is empty, the chart generates one.
+  # "helm template", Argo CD and similar tools cannot keep a generated one, so they need this value.
   existingSecret: ""
   # The first start creates this database, and this user with all privileges on it.
   database: ""
   user: ""
+
+# Without a master, "disconnect" closes a driver's connection, as a stopped server would. "error" keeps it, and answers with errors.
+whenUnavailable: disconnect
+
+# "helm upgrade" refuses to begin while a pod is not ready, because it would restart another. Set this if the upgrade repairs that pod.
+upgradeWhilePodIsDown: false
 
 # A ConfigMap with scripts for the first start.
 initScriptsConfigMap: ""

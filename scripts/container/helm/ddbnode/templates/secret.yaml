@@ -1,4 +1,8 @@
 {{- if not .Values.auth.existingSecret }}
+{{- /* Only a lookup that reaches a cluster returns a list. */}}
+{{- if not (lookup "v1" "Secret" .Release.Namespace "") }}
+{{- fail "without a connection to Kubernetes, each rendering would generate other secrets, which locks the nodes out; set auth.existingSecret" }}
+{{- end }}
 {{- $kept := (lookup "v1" "Secret" .Release.Namespace (include "ddbnode.name" .)).data | default dict }}
 apiVersion: v1
 kind: Secret

@@ -1,3 +1,10 @@
+{{- /* Kubernetes would replace the last pod although another is down, unless it supports maxUnavailable. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ddbnode.name" .) }}
+{{- $ready := int (.status.readyReplicas | default 0) }}
+{{- if and (not $.Values.upgradeWhilePodIsDown) (gt $ready 0) (lt $ready (int (min .spec.replicas $.Values.replicas))) }}
+{{- fail (printf "only %d of %v pods are ready, so a restart of another could stop the database; repair that pod, or set upgradeWhilePodIsDown=true" $ready .spec.replicas) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,6 +15,9 @@ spec:
   replicas: {{ .Values.replicas }}
   # The bootstrap needs an answer from every pod, and a restart needs a majority.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 1}
   minReadySeconds: 10
   selector:
     matchLabels: {{- include "ddbnode.selector" . | nindent 6 }}
@@ -64,6 +74,9 @@ spec:
             - {name: DDBNODE_PEERS, valueFrom: {configMapKeyRef: {name: {{ include "ddbnode.name" . }}-peers, key: peers}}}
             - {name: DDBNODE_CLUSTER_SECRET_FILE, value: /etc/ddbnode/secrets/cluster-secret}
             - {name: DDBNODE_DATABASE_OPTIONS, value: {{ .Values.databaseOptions | toJson | quote }}}
+            {{- with .Values.whenUnavailable }}
+            - {name: DDBNODE_FAILOVER_WHEN_UNAVAILABLE, value: {{ quote . }}}
+            {{- end }}
             - {name: MARIADB_ROOT_PASSWORD_FILE, value: /etc/ddbnode/secrets/root-password}
             {{- with .Values.auth.database }}
             - {name: MARIADB_DATABASE, value: {{ quote . }}}
@@ -96,7 +109,7 @@ spec:
             # A master hands over, which avoids a failover. A slave refuses the command.
             preStop:
               exec:
-                command: [sh, -c, "timeout 20 ddbnode console $DDBNODE_DATA -e .switchover || true"]
+                command: [sh, -c, "timeout 40 ddbnode console $DDBNODE_DATA -e '.switchover eventually' || true"]
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/ddbnode}
