@@ -213,7 +213,7 @@ package struct ServerTakeover {
 
     // MARK: Undoing
 
-    /// - Parameter isForced: whether the server gets the addresses although no revert has given it the cluster's writes.
+    /// - Parameter isForced: whether the server gets the addresses although it may lack the cluster's writes.
     package func undo(isForced: Bool) throws(CommandFailure) {
         try requireServices()
         guard let own = files.serverSocket else {

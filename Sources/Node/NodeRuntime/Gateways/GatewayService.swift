@@ -308,7 +308,7 @@ import Telemetry
         node.clients.broadcast { [ended = Set(instances)] in $0.closeSessions(ofGateways: ended) }
     }
 
-    private func readRevokedKeysIfDue() {
+    func readRevokedKeysIfDue() {
         let count: Int = node.roles.roleChangeCount
         guard node.roles.isMaster, database.isServing, !isFirstStartPending(), revoked?.roleChangeCount != count,
             !isReadingRevoked

@@ -41,6 +41,8 @@ import Telemetry
 
     /// Call this about once a second.
     func tick() {
+        // The service reads them by itself only while a gateway has a link.
+        if expectsGateways { gateways.readRevokedKeysIfDue() }
         guard let revoked = gateways.revokedKeys, configuration.isReady else { return roster = nil }
         let nowMs: Int = EventLoop.nowMs()
         var current: GatewayRoster = roster ?? GatewayRoster(storedEntries, nowMs: nowMs)
@@ -58,12 +60,15 @@ import Telemetry
 
     /// Returns the number of gateways that were missing.
     func dismiss(_ word: String?) throws(ReplyError) -> Int {
+        guard roster != nil || expectsGateways else { return 0 }
         guard let count = roster?.dismiss(word) else {
             throw ReplyError(.notReady, "this node is no master that serves; see ddbnode status")
         }
         publish()
         return count
     }
+
+    private var expectsGateways: Bool { node.context.clusterConfiguration[ClusterKeys.knownGateways] != nil }
 
     private var storedEntries: [GatewayRoster.Entry] {
         node.context.clusterConfiguration[ClusterKeys.knownGateways].flatMap { JSON.decode($0.utf8) } ?? []

@@ -324,8 +324,8 @@ final class SessionConnection {
         if scope.state.hasCopiedConditions { copiedConditions.mark(connection) } else { self.copiedConditions = nil }
     }
 
-    /// After a rollback, the server keeps the table maps of unchanged non-transactional tables, even through a reset. It
-    /// logs them with the connection's next such write, and the slaves stop if one of those tables is gone by then.
+    /// After a rollback, the server keeps the table maps of unchanged non-transactional tables, even through a reset.
+    /// It logs them with the connection's next such write, and the slaves stop if one of those tables is gone by then.
     func recordPossibleWrite(_ kind: Classification, on connection: MariaDBConnection) {
         guard connection.isReusable, kind.mayChangeData else { return }
         connection.isReusable = environment.sharedState.schema.traits.isDisjoint(with: [.sequence, .nonTransactional])

@@ -23,7 +23,7 @@ import Testing
 
         /// Returns the alarms of a state that lasts so long.
         func alarms(seconds: Int = 30) -> [Alarm] {
-            let members = (1...memberCount).compactMap { NodeID(rawValue: UInt8($0)) }.map {
+            let members = (1...memberCount).compactMap { NodeID(rawValue: UInt32($0)) }.map {
                 Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: .voter)
             }
             let summary = ClusterSummary(
@@ -116,7 +116,9 @@ import Testing
     }
 
     private func incident(_ summary: String) -> Incident {
-        let details = ["summary": summary, "cluster": "c", "speaker": "gateway a\r\nX: <!here>", "severity": "critical"]
+        let details = [
+            "summary": summary, "cluster": "c", "speaker": "gateway a\r\nX: <!here>", "severity": "critical",
+        ]
         return Incident(time: "t", node: "1", what: "alarm", details: details)
     }
 
