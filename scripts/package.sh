@@ -44,11 +44,13 @@ shared=$(echo /usr/bin/ddbnode /lib/systemd/system/ddbnode{,-node,-gateway}.serv
     /usr/share/{bash-completion/completions/ddbnode,fish/vendor_completions.d/ddbnode.fish,zsh/vendor-completions/_ddbnode})
 for script in preinst postinst prerm postrm; do
     for pair in ddbnode:ddbnode-gateway ddbnode-gateway:ddbnode; do
+        cp debian/lintian-overrides "debian/${pair%:*}.lintian-overrides"
         { printf '#!/bin/sh\nset -e\n\n'; tail -n +2 debian/functions; echo; cat "debian/$script"; } |
             sed "s|@PACKAGE@|${pair%:*}|; s|@OTHER@|${pair#*:}|; s|@SHARED@|$shared|" >"debian/${pair%:*}.$script"
     done
     rm "debian/$script"
 done
+rm debian/lintian-overrides
 control=$(<debian/control)
 printf '%s\n' "${control//@MAINTAINER@/"$maintainer"}" >debian/control
 printf 'ddbnode (%s) stable; urgency=medium\n\n  * The file changelog-releases.md lists the changes.\n\n -- %s  %s\n' \

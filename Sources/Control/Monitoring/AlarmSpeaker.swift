@@ -55,15 +55,18 @@ package import Telemetry
         return webhook ?? hook.healthProblem
     }
 
-    /// The raised alarms that no receiver still waits for.
-    package var deliveredAlarms: [AlarmWatch.Raised] {
-        watch.raised.sorted { $0.key < $1.key }.filter { key, _ in !outboxes.values.contains { $0.isWaiting(key) } }
-            .map(\.value)
+    /// The raised alarms for a successor, which repeats at once those that a receiver still waits for.
+    package var openAlarms: [AlarmWatch.Raised] {
+        watch.raised.sorted { $0.key < $1.key }.map { key, raised in
+            var open: AlarmWatch.Raised = raised
+            if outboxes.values.contains(where: { $0.isWaiting(key) }) { open.announcedAtUnixMs = 0 }
+            return open
+        }
     }
 
     package func adopt(_ alarms: [AlarmWatch.Raised]) { watch.adopt(alarms) }
 
-    /// Another master speaks for the cluster now. It raises the alarms again that this one has not delivered.
+    /// This node no longer speaks for the cluster, and cannot see whether its problems last.
     package func handOver() {
         let keys: [String] = watch.handOver(keeping: .noMaster)
         for route in Route.allCases { outboxes[route]?.remove(keys) }

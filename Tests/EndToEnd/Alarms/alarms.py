@@ -75,6 +75,7 @@ def check_lost_majority(nodes: Cluster, receiver: Webhook, gateway: Node) -> Non
     first, survivor = (node for node in nodes.nodes if node is not master)
     first.power_off()
     wait("the master reports the slave", lambda: told(receiver, "alarm", "node-unreachable") == [f"node {master.number}"])
+    wait("the survivor knows of that alarm", lambda: "node-unreachable" in (survivor.data / "cluster.config").read_text())
     master.power_off()
     gateway.stop()
     gateway.start()

@@ -71,6 +71,8 @@ package struct AlarmWatch: Sendable {
                 raised[key] = Raised(alarm: seen.alarm, announcedAtUnixMs: unixMs)
                 messages.append(seen.alarm)
             case (nil, let known?):
+                // A node that does not answer cannot say that its problem is over.
+                guard present[known.alarm.subject]?.alarm.kind != .nodeUnreachable else { continue }
                 let sinceMs: Int = absentSinceMs[key] ?? nowMs
                 absentSinceMs[key] = sinceMs
                 guard nowMs - sinceMs >= delayMs else { continue }

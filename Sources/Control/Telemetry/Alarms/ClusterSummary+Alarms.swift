@@ -11,7 +11,7 @@ extension ClusterSummary {
     package var isReportedByMaster: Bool { masterReport?.id == localReport.id }
 
     /// Whether another node speaks for the cluster.
-    package var hasOtherMaster: Bool {
+    private var hasOtherMaster: Bool {
         !isReportedByMaster && (masterReport != nil || localReport.isInContactWithMaster)
     }
 

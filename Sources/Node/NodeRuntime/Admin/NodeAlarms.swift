@@ -64,13 +64,13 @@ import Telemetry
         }
         node.monitor.clusterSummaryFetcher.get { [self] summary in
             guard !context.isStopping else { return }
-            if summary.hasOtherMaster { handOver() }
+            if !summary.isReportedByMaster { handOver() }
             let isLeading: Bool = summary.isReportedByMaster && configuration.isReady
             if isLeading, !exchange(&speaksForCluster, with: true) { speaker.adopt(storedAlarms) }
             report(summary.observations(restarts: node.monitor.restarts(in: summary)))
             guard isLeading else { return }
-            let delivered: [AlarmWatch.Raised] = speaker.deliveredAlarms.filter { $0.alarm.kind != .noMaster }
-            configuration.publish(ClusterKeys.raisedAlarms, delivered.isEmpty ? nil : JSON.line(delivered))
+            let open: [AlarmWatch.Raised] = speaker.openAlarms.filter { $0.alarm.kind != .noMaster }
+            configuration.publish(ClusterKeys.raisedAlarms, open.isEmpty ? nil : JSON.line(open))
             sendHeartbeatIfDue()
         }
     }

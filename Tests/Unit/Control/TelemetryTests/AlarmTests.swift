@@ -115,6 +115,15 @@ import Testing
         #expect(states == [.recovered])
     }
 
+    @Test func `the problem of a node that falls silent is not over`() {
+        var watch = AlarmWatch()
+        let states = [ProblemKind.diskLow, .nodeUnreachable].flatMap { kind in
+            let seen = AlarmWatch.Observation(Alarm(HealthProblem(kind, "It is so."), of: "node 2"))
+            return watch.check([seen], delayMs: 0, nowMs: 0, unixMs: 0).map(\.state)
+        }
+        #expect(states == [.raised, .raised])
+    }
+
     private func incident(_ summary: String) -> Incident {
         let details = [
             "summary": summary, "cluster": "c", "speaker": "gateway a\r\nX: <!here>", "severity": "critical",
