@@ -39,14 +39,20 @@ def lose_each(rig: Rig, receiver: Webhook) -> None:
     first, second, third = rig.services
     rig.make_master(first)
     share = rig.shares["/mnt/backup"]
+
+    def resize(size: str) -> None:
+        third.machine.shell(f"mount -o remount,size={size} {third.directory}")
+
+    def set_links(is_up: bool) -> None:
+        for service in (first, second):
+            service.machine.set_link(is_up)
+
     lose(rig, receiver, "node-unreachable", second.power_off, second.start)
     lose(rig, receiver, "gateway-missing", rig.application.power_off, rig.application.power_on)
     with writing(rig):
         lose(rig, receiver, "backup", lambda: share.chmod(0), lambda: share.chmod(0o755))
-        shrink = f"mount -o remount,size=$(df -k --output=used {third.directory} | tail -n 1)k {third.directory}"
-        lose(rig, receiver, "disk-failed", lambda: third.machine.shell(shrink), lambda: third.machine.run("mount", "-o", "remount,size=20g", third.directory))
-    lose(rig, receiver, "no-master", lambda: [slave.machine.set_link(False) for slave in (first, second)],
-         lambda: [slave.machine.set_link(True) for slave in (first, second)])
+        lose(rig, receiver, "disk-failed", lambda: resize(f"$(df -k --output=used {third.directory} | tail -n 1 | xargs)k"), lambda: resize("20g"))
+    lose(rig, receiver, "no-master", lambda: set_links(False), lambda: set_links(True))
 
 
 def work(rig: Rig, receiver: Webhook, minutes: float) -> int:

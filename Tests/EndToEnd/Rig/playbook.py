@@ -38,8 +38,9 @@ def run(rig: Rig, _: bool) -> str:
         receiver = Webhook(NAME_SERVERS[0])
     variables = {"node_package": package(rig.packages, "ddbnode"), "gateway_package": package(rig.packages, "ddbnode-gateway"), "memory": "1G",
                  "repository": "/mnt/backup", "webhook": receiver.url, "ansible_ssh_executable": shell, "ansible_ssh_transfer_method": "piped",
-                 "ansible_python_interpreter": "/usr/bin/python3"}
-    command = ["ansible-playbook", "-i", inventory, ROOT / "Docs/Examples/ansible/cluster.yml", *(f"-e{key}={value}" for key, value in variables.items())]
+                 "ansible_python_interpreter": "/usr/bin/python3", "ansible_user": "root"}
+    command = ["ansible-playbook", "-i", inventory, ROOT / "Docs/Examples/ansible/cluster.yml"]
+    command += [f"-e{key}={value}" for key, value in variables.items()]
     environment = os.environ | {"LC_ALL": "C.UTF-8", "ANSIBLE_PIPELINING": "1", "ANSIBLE_HOME": str(rig.home / "ansible")}
     first, second = (sum(map(int, re.findall(r"changed=(\d+)", output(*command, env=environment, seconds=900)))) for _ in range(2))
     require(first and not second, f"the runs have changed {first} and {second} things")

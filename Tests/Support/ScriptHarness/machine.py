@@ -102,7 +102,8 @@ class Machine:
 
         self.leader = wait(f"{self.name} starts systemd", find_leader, 30, 0.05)[0]
         wait(f"{self.name} boots", lambda: self.run("systemctl", "is-active", "basic.target"))
-        follower = [*self.entering(), "journalctl", "--boot", "--follow", "--lines=all", "--output=cat", "--unit=ddbnode*"]
+        units = [f"--unit=ddbnode{suffix}" for suffix in ("", "-node", "-gateway")]
+        follower = [*self.entering(), "journalctl", "--boot", "--follow", "--lines=all", "--output=cat", *units]
         self.followers = [spawn(self.log("ddbnode"), follower)]
         for name, command in self.programs.items():
             self.add_program(name, command)

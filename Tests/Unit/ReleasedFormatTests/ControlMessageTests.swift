@@ -68,7 +68,8 @@ struct ControlMessageTests {
             .importing(.finish(force: true)), .rotate(.use, secret: "s"), .upgradeState, .sessions,
             .activity(since: time, until: time), .importing(.allow(accounts: ["a"], addresses: ["h"])),
             .importing(.allow(accounts: ["a"], addresses: ["h"], reportsNoChange: true)),
-            .alarms(.describe(comparing: nil)), .alarms(.store(receiver)), .alarms(.test(nil)), .alarms(.dismissGateways("g")),
+            .alarms(.describe(comparing: nil)), .alarms(.store(receiver)), .alarms(.test(nil)),
+            .alarms(.dismissGateways("g")),
         ]
         let done = BackupJobStatus.done(
             bases: [CreatedBase(position: "p", history: "h")],
@@ -138,7 +139,8 @@ struct ControlMessageTests {
             .members(cluster: "c", addresses: ["u": address]),
             .defaults(version: "v", replay: "all", variables: ["a": "b"]), .kill(request: 1, kill: kill),
             .renewedKey("k"), .revoked, .lockClaimsSettled(epoch: 2), .stopping,
-            .alarms(receiver: receiver, delayMs: 1), .testAlarm(request: 1, receiver: nil), .alarmTested(request: 1, failure: ""),
+            .alarms(receiver: receiver, delayMs: 1), .testAlarm(request: 1, receiver: nil),
+            .alarmTested(request: 1, failure: ""),
         ]
         let nested: [PeerRequest] =
             elections.map { .election($0) } + monitoring.map { .monitoring($0) } + verifying.map { .verify($0) }

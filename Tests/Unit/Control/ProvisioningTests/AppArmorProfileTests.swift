@@ -14,6 +14,8 @@ struct AppArmorProfileTests {
         #expect(try ["/srv/a", "/srv/a", "/a"].map(profile.addRules) == [true, false, true])
         #expect(throws: CommandFailure.self) { try profile.addRules(for: "/{a,etc}") }
         let rules = try String(contentsOfFile: profile.localFile, encoding: .utf8).split(separator: "\n")
-        #expect(rules.filter { $0.first != "#" } == ["/own r,", "/srv/a/ r,", "/srv/a/** rwkl,", "/a/ r,", "/a/** rwkl,"])
+        #expect(
+            rules.filter { $0.first != "#" } == ["/own r,", "/srv/a/ r,", "/srv/a/** rwkl,", "/a/ r,", "/a/** rwkl,"]
+        )
     }
 }
