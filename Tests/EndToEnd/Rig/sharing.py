@@ -10,9 +10,9 @@ from ScriptHarness.checks import require, wait
 from ScriptHarness.machine import Machine
 from ScriptHarness.network import entered
 from ScriptHarness.releases import LATEST, release_packages
-from ScriptHarness.rig import OUTSIDE, Rig, Service, package
+from ScriptHarness.rig import INSTALL, OUTSIDE, Rig, Service, package
 
-from .lifetime import FROM, LOGIN, Shop, apt, take_over
+from .lifetime import FROM, LOGIN, Shop, take_over
 from .operations import expect
 
 DUMPER = """CREATE USER dump@localhost IDENTIFIED BY 'a password'; GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* TO dump@localhost"""
@@ -47,7 +47,7 @@ def move_in(rig: Rig, shop: Shop) -> None:
 def add_node(rig: Rig, machine: Machine) -> None:
     gateway = gateway_process(machine)
     files = [machine.receive(package(rig.packages, name), f"new-{name}.deb") for name in ("ddbnode", "ddbnode-gateway")]
-    apt(machine, "install", "--allow-downgrades", *files)
+    machine.shell(f"DEBIAN_FRONTEND=noninteractive {INSTALL} {' '.join(files)}")
     join = ["join", rig.token(), "--listen", "shop:7001", "--memory", "1G"]
     expect("belongs to this machine's gateway", machine, f"ddbnode {' '.join(join)} --config /etc/ddbnode/node.json --force", succeeds=False)
     expect("ddbnode-node", machine, f"ddbnode {' '.join(join)}")
