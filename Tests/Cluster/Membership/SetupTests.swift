@@ -22,7 +22,17 @@ extension ClusterTier {
                     in: machines.succeed("ddbnode init --name shop \(options(0)) >printed && cat printed")
                 )
                 try machines.succeed("\(checkShownOutput(of: "Docs/Install.md", "console", 1)) <printed")
-                machines.expect("ddbnode init \(options(0))", exitsWith: 1, saying: "exists already")
+                machines.expect("ddbnode init \(options(0))", exitsWith: 1, saying: "is a node already")
+                machines.expect(
+                    "ddbnode init \(options(0)) --if-needed --json",
+                    exitsWith: 0,
+                    saying: #""changed":false"#
+                )
+                machines.expect(
+                    "ddbnode init \(options(0)) --if-needed --name other",
+                    exitsWith: 1,
+                    saying: "does not belong to other"
+                )
                 machines.expect("ddbnode join \(first) \(options(1))", exitsWith: 1, saying: "unreachable")
                 machines.expect(
                     "ddbnode join \(first.dropLast()) \(options(1))",
