@@ -198,6 +198,8 @@ class Load:
 
     def guard_by_row(self, session: Session, other: Session) -> None:
         session.run("BEGIN")
+        # An earlier query makes the holder's replay slower than that of a waiter.
+        session.run(f"SELECT SLEEP({session.dice.choice([0, 0.2])})")
         session.run("SELECT id FROM guards WHERE id = 1 FOR UPDATE")
         number = self.take_number(other, 1)
         session.run("COMMIT")
