@@ -157,6 +157,21 @@ package import Telemetry
         }
     }
 
+    /// Returns the last master that may have granted locks, given the writer of the log's last entry.
+    package func predecessor(lastWriter: UInt32?) -> Predecessor {
+        claimNotices.servingPredecessor(Predecessor(writer: lastWriter, lastHeardTerm: lastHeardTerm))
+    }
+
+    /// Call this only once the takeover of that epoch has ended for good.
+    package func announceNeverServed(in epoch: Epoch, lastWriter: UInt32?) {
+        guard let writer = WriterID(epoch: epoch, node: context.id)?.serverID else { return }
+        let predecessor: Predecessor = predecessor(lastWriter: lastWriter)
+        claimNotices.neverServed(writer: writer, after: predecessor)
+        for id in context.membership.memberSet.dataVoters where id != context.id {
+            sendRequest(id, .neverServed(writer: writer, predecessor: predecessor)) { _ in }
+        }
+    }
+
     package func leaderLinkLost(_ id: NodeID) {
         checkClaimExpiry(nowMs: EventLoop.nowMs())
         claimExpiry.masterEnded()
@@ -448,6 +463,9 @@ package import Telemetry
         case .memberList, .claim: return []
         case .announceLockClaims:
             claimNotices.announced(by: id, nowMs: now)
+            return []
+        case .neverServed(let writer, let predecessor):
+            claimNotices.neverServed(writer: writer, after: predecessor)
             return []
         case .lockClaimsSettled(let epoch):
             claimNotices.settled(by: id, in: epoch)

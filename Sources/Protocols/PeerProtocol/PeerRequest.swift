@@ -87,6 +87,8 @@ package enum ElectionRequest: Equatable, Codable, Sendable {
     case claim(SplitClaim, memberList: String)
     /// The sender gives up the leadership, and its sessions will claim their locks on the next master.
     case announceLockClaims
+    /// The sender has stepped down before it served under this server ID.
+    case neverServed(writer: UInt32, predecessor: Predecessor)
     /// The sender's sessions have claimed their locks on the master of this epoch, or have given up.
     case lockClaimsSettled(Epoch)
 
@@ -95,7 +97,7 @@ package enum ElectionRequest: Equatable, Codable, Sendable {
         case .vote(let request): request.epoch
         case .timeoutNow(let epoch), .announceLeader(let epoch), .lockClaimsSettled(let epoch): epoch
         case .claim(let claim, _): claim.epoch
-        case .announceHandover, .memberList, .peerStatus, .storeInSyncRecord, .announceLockClaims: nil
+        case .announceHandover, .memberList, .peerStatus, .storeInSyncRecord, .announceLockClaims, .neverServed: nil
         }
     }
 }

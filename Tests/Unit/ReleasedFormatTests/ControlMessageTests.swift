@@ -95,7 +95,9 @@ struct ControlMessageTests {
             .vote(
                 VoteRequest(kind: .preVote, epoch: epoch, logEnd: end, stamp: MemberSetStamp(epoch: epoch, version: 1))
             ), .timeoutNow(epoch), .announceHandover(waitedMs: 1, trouble: "t"), .announceLeader(epoch),
-            .memberList("l"), .peerStatus, .announceLockClaims, .lockClaimsSettled(epoch),
+            .memberList("l"), .peerStatus, .announceLockClaims,
+            .neverServed(writer: 2, predecessor: Predecessor(writer: 1, lastHeardTerm: MasterTerm(rawValue: 3))),
+            .lockClaimsSettled(epoch),
             .claim(SplitClaim(epoch: epoch, ageMs: 1, lastWrite: 9, history: history), memberList: "l"),
         ]
         let monitoring: [MonitoringRequest] = [

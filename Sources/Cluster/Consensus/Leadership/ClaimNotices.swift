@@ -12,7 +12,21 @@ package struct ClaimNotices: Sendable {
 
     private var notices: [NodeID: Notice] = [:]
 
+    private var unserved: (writer: UInt32, predecessor: Predecessor)?
+
     package init() {}
+
+    /// A node has stepped down during its takeover. It may have written its marker, but it has granted no lock.
+    package mutating func neverServed(writer: UInt32, after predecessor: Predecessor) {
+        // A master that has restarted in its epoch may have served before that.
+        if predecessor.writer != writer { unserved = (writer, predecessor) }
+    }
+
+    /// Returns the last master that may have served, given the last one in the log.
+    package func servingPredecessor(_ last: Predecessor) -> Predecessor {
+        guard let unserved, unserved.writer == last.writer else { return last }
+        return unserved.predecessor
+    }
 
     /// A former master has no link to its successor for a while, so it says that it lives.
     package mutating func announced(by node: NodeID, nowMs: Int) { notices[node] = .pending(sinceMs: nowMs) }

@@ -16,6 +16,8 @@ package struct GracePeriod: Sendable {
     }
 
     package static let limitMs: Int = 1000
+    /// A busy machine with many open transactions needs longer, and gets this time while their replays advance.
+    private static let busyLimitMs: Int = 3000
     /// A replay counts as advancing for this time after a request.
     private static let stallMs: Int = 250
     /// Sessions that wait for a master find it within this time.
@@ -27,6 +29,7 @@ package struct GracePeriod: Sendable {
     private let lastHeardTerm: MasterTerm?
     private let deadlineMs: Int
     private let lastDeadlineMs: Int
+    private let isHandover: Bool
     private var stalledAtMs: Int = 0
     private var quietAtMs: Int
 
@@ -36,12 +39,13 @@ package struct GracePeriod: Sendable {
     ///   - lastHeardTerm: the term of the last master that this node has followed. Without automatic failover, a master
     ///     restarts under the same server ID.
     ///   - isHandover: whether the former master has stepped down for this one. That must not fail a replay that is
-    ///     only slow, so the period lasts longer while replays advance.
+    ///     only slow, so even one long statement extends the period.
     package init(formerWriter: UInt32?, lastHeardTerm: MasterTerm?, isHandover: Bool = false, nowMs: Int) {
         self.lastHeardTerm = lastHeardTerm
         self.formerWriter = formerWriter
         deadlineMs = nowMs + Self.limitMs
-        lastDeadlineMs = nowMs + (isHandover ? handoverReplayMsMax : Self.limitMs)
+        lastDeadlineMs = nowMs + (isHandover ? handoverReplayMsMax : Self.busyLimitMs)
+        self.isHandover = isHandover
         quietAtMs = nowMs + Self.firstPauseMs
     }
 
@@ -61,7 +65,7 @@ package struct GracePeriod: Sendable {
     package mutating func check(_ claimants: [Claimant], isReplayRunning: Bool, nowMs: Int) {
         let isQuiet: Bool = nowMs >= quietAtMs && !isReplayRunning
         let haveSettled: Bool = claimants.allSatisfy { $0 == .settled || $0 == .unannounced && isQuiet }
-        let isAdvancing: Bool = isReplayRunning || nowMs < stalledAtMs
+        let isAdvancing: Bool = nowMs < stalledAtMs || isHandover && isReplayRunning
         if haveSettled || nowMs >= (isAdvancing ? lastDeadlineMs : deadlineMs) { isOpen = false }
     }
 }

@@ -31,9 +31,10 @@ import SessionRuntime
     /// Call this in the turn of the loop in which the node has become master, so that no statement comes first.
     func begin() {
         guard node.context.settings.failover.replay != .off else { return }
+        let predecessor: Predecessor = node.elections.predecessor(lastWriter: master.formerWriter)
         period.begin(
-            formerWriter: master.formerWriter,
-            lastHeardTerm: node.elections.lastHeardTerm,
+            formerWriter: predecessor.writer,
+            lastHeardTerm: predecessor.lastHeardTerm,
             isHandover: node.elections.wasChosen
         )
         node.clients.whenClaimsSettled { [self] in own = .settled }

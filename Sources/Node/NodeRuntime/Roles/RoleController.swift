@@ -279,6 +279,7 @@ extension RoleController: ElectionDelegate {
             let logEnd: Position = master.logEnd
             master.stop()
             touched?.close()
+            if untouched != nil { elections.announceNeverServed(in: master.epoch, lastWriter: master.formerWriter) }
             if let untouched {
                 follow(untouched)
             } else {

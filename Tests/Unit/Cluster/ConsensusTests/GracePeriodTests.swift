@@ -37,6 +37,29 @@ struct GracePeriodTests {
         #expect(!period.isOpen)
     }
 
+    @Test func `after a failover, many short replays extend the period to its limit, and a long statement does not`() {
+        var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, nowMs: 0)
+        var slow = period
+        slow.replaysAdvanced(nowMs: 10)
+        slow.check([.reclaiming], isReplayRunning: true, nowMs: 1000)
+        period.replaysAdvanced(nowMs: 2900)
+        period.check([.reclaiming], isReplayRunning: false, nowMs: 2999)
+        #expect(period.isOpen && !slow.isOpen)
+        period.check([.reclaiming], isReplayRunning: false, nowMs: 3000)
+        #expect(!period.isOpen)
+    }
+
+    @Test func `a master that never served is skipped, unless it had restarted in its epoch`() {
+        let served = Predecessor(writer: 7, lastHeardTerm: term(7))
+        let last = Predecessor(writer: 8, lastHeardTerm: term(8, run: 2))
+        var notices = ClaimNotices()
+        notices.neverServed(writer: 8, after: Predecessor(writer: 8, lastHeardTerm: nil))
+        #expect(notices.servingPredecessor(last) == last)
+        notices.neverServed(writer: 8, after: served)
+        let later = Predecessor(writer: 9, lastHeardTerm: nil)
+        #expect(notices.servingPredecessor(last) == served && notices.servingPredecessor(later) == later)
+    }
+
     @Test func `a claimant of release 0_4_0 is waited for until replays pause`() {
         var period = GracePeriod(formerWriter: 7, lastHeardTerm: nil, nowMs: 0)
         period.check([.unannounced], isReplayRunning: false, nowMs: 39)
