@@ -97,7 +97,7 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a replay keeps its IDs only if no other row has had them`() throws {
+        @Test func `a replay that other writers have overtaken fails, whether or not they have had its IDs`() throws {
             let taken = [
                 "single": "VALUES (NULL)", "several": "VALUES (NULL), (NULL), (NULL)",
                 "returned": "VALUES (), (), () RETURNING id", "mixed": "VALUES (NULL), (10), (NULL)",
@@ -112,7 +112,7 @@ extension ClusterTier {
                     try session("BEGIN", wait, "SELECT RELEASE_LOCK('gate')", "INSERT INTO \(insert)")
                 }
                 let losers = try (taken.map { "\($0) \($1)" } + ["shared VALUES (NULL)"]).map(begin)
-                let winner = try begin("passed VALUES (NULL), (NULL)")
+                let passed = try begin("passed VALUES (NULL), (NULL)")
                 try session("INSERT INTO passed VALUES (NULL)")
                 try cluster.waitForSlaves()
                 let gateway = try #require(session.pid)
@@ -129,9 +129,8 @@ extension ClusterTier {
                 ] + (taken.keys + ["passed"]).map({ "DELETE FROM \($0)" }) + ["SELECT RELEASE_LOCK('gate')"] {
                     try other.run(sql)
                 }
-                for driver in losers { try driver.refused(1213, "COMMIT") }
-                try winner.run("COMMIT")
-                #expect(try other.run("SELECT id FROM passed") == ["1", "2"])
+                for driver in losers + [passed] { try driver.refused(1213, "COMMIT") }
+                #expect(try other.run("SELECT COUNT(*) FROM passed") == ["0"])
             }
         }
 

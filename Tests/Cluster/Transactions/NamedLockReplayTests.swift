@@ -111,6 +111,12 @@ extension ClusterTier {
                 try writer.run("ROLLBACK")
                 try Driver(cluster.master).run(".switchover")
                 for (index, holder) in holders.enumerated() {
+                    // A slave runs a read-only transaction itself, so its lock on the master can move.
+                    let mayKeepLock = index >= 6 && index % 6 == 4
+                    if mayKeepLock, let released = try? holder.run(release("reader\(index / 6)")) {
+                        #expect(released == ["1"], "holder \(index) continues without its lock")
+                        continue
+                    }
                     try waitUntil("holder \(index) is disconnected") { (try? holder.ping()) == nil }
                 }
             }

@@ -91,7 +91,9 @@ extension ClusterTier {
                 try cluster.waitForSlaves()
                 try cluster.replaceMaster()
                 for driver in continuing { try driver.run("COMMIT") }
-                for driver in [spilled, failed] { try driver.refused(1927, "COMMIT") }
+                // This transaction has used only MyISAM, so it continues without its statements.
+                try spilled.run("COMMIT")
+                try failed.refused(1927, "COMMIT")
                 let checker = try session(cluster.waitForLeader())
                 #expect(try checker.run("SELECT n FROM upserted ORDER BY k") == ["10", "20", "30"])
                 #expect(try checker.run("SELECT id FROM outbox") == ["900"])
