@@ -103,7 +103,7 @@ struct GatewayCommand: ParsableCommand {
 
     struct Dismiss: ParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
-            abstract: "Stop reporting a gateway that is gone for good.",
+            abstract: "Stop reporting a gateway that you have retired.",
             usage: "ddbnode gateway dismiss [<node>] (<name> | --all) [<options>]"
         )
 

@@ -162,7 +162,7 @@ package import Telemetry
         claimNotices.servingPredecessor(Predecessor(writer: lastWriter, lastHeardTerm: lastHeardTerm))
     }
 
-    /// Call this only once the takeover of that epoch has ended for good.
+    /// Call this only once the takeover of that epoch has ended permanently.
     package func announceNeverServed(in epoch: Epoch, lastWriter: UInt32?) {
         guard let writer = WriterID(epoch: epoch, node: context.id)?.serverID else { return }
         let predecessor: Predecessor = predecessor(lastWriter: lastWriter)

@@ -144,6 +144,20 @@ extension ClusterTier {
             }
         }
 
+        /// A replay needs the AUTO_INCREMENT values that other inserts would draw meanwhile.
+        @Test func `a new master delays inserts while a gateway may still replay`() throws {
+            try Cluster.runWithGateway(Self.schema) { cluster, sessions in
+                let gateway = try #require(sessions.pid)
+                _ = try sessions("BEGIN", "INSERT INTO t (v) VALUES (1)")
+                try Processes.hold(gateway)
+                defer { kill(gateway, SIGCONT) }
+                let began = Clock.nowMs
+                cluster.master.kill()
+                try Driver(try cluster.waitForLeader()).run("INSERT INTO d.t (v) VALUES (2)")
+                #expect(Clock.nowMs - began >= 1000)
+            }
+        }
+
         @Test func `a transaction that has used only MyISAM goes on, and its writes are not repeated`() throws {
             try Cluster.runWithGateway(Self.schema) { cluster, sessions in
                 let implicit = try sessions("SET autocommit = 0", "SELECT COUNT(*) FROM m", "INSERT INTO m VALUES (1)")

@@ -78,6 +78,10 @@ extension LongTier {
                     try client.ok("INSERT INTO d.t\(table) SELECT seq, REPEAT('x', 200) FROM seq_1_to_300")
                 }
                 try cluster.requireSameEverywhere()
+                // A node opens its two probe files at its first check of the disk, and keeps them.
+                for node in cluster.nodes {
+                    try waitUntil("it has probed its disk") { access(node.data + "/mariadb/disk.probe", F_OK) == 0 }
+                }
                 let before = (try Holdings(master), try Holdings(slave))
                 for round in 0..<50 {
                     let asking = try master.connect()

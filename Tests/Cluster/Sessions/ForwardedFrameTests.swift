@@ -97,29 +97,6 @@ extension LongTier {
             """
         }
 
-        /// A replay follows such a question, and needs the AUTO_INCREMENT values that other inserts would draw
-        /// meanwhile.
-        @Test func `a new master delays inserts while it looks up the outcome of a lost COMMIT`() throws {
-            try Cluster.runWithSchema(["CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)"]) { cluster in
-                let master = cluster.slave(1)
-                let began = Clock.nowMs
-                try cluster.switchOver(to: master)
-                let socket = Processes.quoted(master.socket)
-                let lock = "LOCK TABLES ddbnode.outcomes WRITE; SELECT SLEEP(60)"
-                let locked = Background {
-                    Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code
-                }
-                try waitUntil("the table is locked") { try master.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
-                let asking = try FrameClient(master)
-                try asking.send([16] + id(1).utf8)
-                try waitUntil("the lookup waits") { try master.root("SHOW PROCESSLIST").contains("metadata lock") }
-                try Driver(master).run("INSERT INTO d.t VALUES ()")
-                #expect(Clock.nowMs - began >= 1000)
-                try master.root("KILL \(master.process(running: "SLEEP(60)"))")
-                _ = try (locked.value(), asking.reply())
-            }
-        }
-
         @Test func `a COMMIT that arrives after its slave was told of a rollback is refused`() throws {
             try run { cluster in
                 let session = try FrameClient(cluster.master)

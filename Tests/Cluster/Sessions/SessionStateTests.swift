@@ -238,10 +238,9 @@ extension LongTier {
                     // A ping is answered by the node itself, so it fails only on a closed connection.
                     for holder in holders { #expect(throws: DriverError.self) { try holder.ping() } }
                 }
+                // A switchover moves a lock only if a reply has shown that its session has it.
                 let holders = try cluster.nodes.map { try Driver($0) }
-                for (number, holder) in holders.enumerated() {
-                    #expect(try holder.run("SELECT GET_LOCK('l\(number)', 0)") == ["1"])
-                }
+                for (number, holder) in holders.enumerated() { try holder.run("DO GET_LOCK('l\(number)', 0)") }
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireDisconnected(holders, locks: ["l0", "l1", "l2"])
 

@@ -5,12 +5,13 @@ The commands are those of the manual. The application's machine begins with the 
 
 import json
 import time
+from pathlib import Path
 
 from ScriptHarness.checks import require, wait
-from ScriptHarness.machine import Machine
+from ScriptHarness.machine import SUBNET, Machine
 from ScriptHarness.network import entered
 from ScriptHarness.releases import LATEST, release_packages
-from ScriptHarness.rig import INSTALL, OUTSIDE, Rig, Service, package
+from ScriptHarness.rig import APP_PASSWORD, INSTALL, OUTSIDE, Rig, Service, package
 
 from .lifetime import FROM, LOGIN, Shop, take_over
 from .operations import expect
@@ -19,7 +20,7 @@ DUMPER = """CREATE USER dump@localhost IDENTIFIED BY 'a password'; GRANT SELECT,
 DUMP = "mariadb-dump --all-databases --single-transaction --routines --events | tail -n 1"
 
 
-def gateway_process(machine: Machine) -> str:
+def main_process(machine: Machine) -> str:
     return machine.run("systemctl", "show", "--value", "--property=MainPID", "ddbnode")
 
 
@@ -45,7 +46,7 @@ def move_in(rig: Rig, shop: Shop) -> None:
 
 
 def add_node(rig: Rig, machine: Machine) -> None:
-    gateway = gateway_process(machine)
+    gateway = main_process(machine)
     files = [machine.receive(package(rig.packages, name), f"new-{name}.deb") for name in ("ddbnode", "ddbnode-gateway")]
     machine.shell(f"DEBIAN_FRONTEND=noninteractive {INSTALL} {' '.join(files)}")
     join = ["join", rig.token(), "--listen", "shop:7001", "--memory", "1G"]
@@ -56,7 +57,7 @@ def add_node(rig: Rig, machine: Machine) -> None:
     require_repeatable(machine, "join", "none", "--gateway", "--if-needed")
     require_repeatable(machine, "gateway", "take-over", "--if-needed")
     expect("All is well", machine, "ddbnode status")
-    require(gateway_process(machine) == gateway, "the gateway was restarted")
+    require(main_process(machine) == gateway, "the gateway was restarted")
 
 
 def fail_over_and_away(rig: Rig, shop: Shop) -> None:
@@ -101,9 +102,37 @@ def check_removal(machine: Machine) -> None:
     expect("", machine, "dpkg --purge ddbnode-gateway >/dev/null; dpkg-divert --list | grep ddbnode || ls /usr/bin/ddbnode", succeeds=False)
 
 
+def check_gateway_beside_node(rig: Rig) -> None:
+    """The roles come in the other order, and the gateway leaves again."""
+    machine = rig.services[1].machine
+    node = main_process(machine)
+    machine.run("dpkg", "-i", machine.receive(package(rig.packages, "ddbnode-gateway"), "gateway.deb"))
+    expect("service ddbnode-gateway", machine, f"ddbnode join {rig.token('--gateway')} --gateway")
+    rig.make_master(rig.services[1])
+    expect(f"@{SUBNET}.%", machine, f"mariadb -uapp -p{APP_PASSWORD} -Ne 'SELECT CURRENT_USER()'")
+    machine.run("dpkg", "--purge", "ddbnode-gateway")
+    expect("inactive", machine, "systemctl is-active ddbnode-gateway", succeeds=False)
+    require(main_process(machine) == node, "the node was restarted")
+    rig.wait_until_well()
+
+
+def check_replaced_package(rig: Rig, former: Path) -> None:
+    """The gateway's package of the latest release conflicts with the node's, so apt removes it."""
+    machine = rig.spare
+    machine.power_on()
+    machine.shell(f"dpkg -r ddbnode; dpkg -i {machine.receive(package(former, 'ddbnode-gateway'), 'gateway.deb')}")
+    machine.run("ddbnode", "join", rig.token("--gateway"), "--gateway")
+    machine.shell(f"DEBIAN_FRONTEND=noninteractive {INSTALL} {machine.receive(package(rig.packages, 'ddbnode'), 'node.deb')}")
+    wait("the gateway serves again", lambda: machine.run("mariadb", "-uapp", f"-p{APP_PASSWORD}", "-e", "SELECT 1"))
+    machine.run("systemctl", "is-enabled", "ddbnode")
+    rig.wait_until_well()
+
+
 def run(rig: Rig, _: bool) -> str:
     with entered(OUTSIDE):
         former = release_packages(LATEST)
+    check_gateway_beside_node(rig)
+    check_replaced_package(rig, former)
     rig.destroy_cluster()
     rig.nodes.pop()
     rig.services.pop()

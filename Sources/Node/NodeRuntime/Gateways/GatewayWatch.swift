@@ -26,7 +26,7 @@ import Telemetry
     var problems: [HealthProblem] {
         let missing: [GatewayRoster.Entry] = roster?.missing ?? []
         let vanished: [HealthProblem] = missing.filter { !$0.wasLast }.prefix(Self.listedMax).map {
-            let advice: String = "Start it, or run ddbnode gateway dismiss \($0.name) if it is gone for good."
+            let advice: String = "Start it, or run ddbnode gateway dismiss \($0.name) if you have retired it."
             return HealthProblem(
                 .gatewayMissing,
                 "The \($0.title) has vanished, so its application may be down. \(advice)"
