@@ -263,9 +263,11 @@ let product: [Target] = [
         "Sources/Cluster/Slave",
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
-            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "SlaveMachine", "Snapshots", "SystemIO",
-            "Telemetry",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "MySQLProtocol", "NodeConfig",
+            "NodeCore",
+            "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "SlaveMachine",
+            "Snapshots",
+            "SystemIO", "Telemetry",
         ]
     ),
     module(
@@ -294,7 +296,8 @@ let product: [Target] = [
         "Sources/Storage/ReplicationLog",
         [
             "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
-            "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication",
+            "LocalDatabase", "MariaDBConnector", "MariaDBServer", "MySQLProtocol", "NodeConfig", "NodeLogging",
+            "Replication",
             "SchemaCatalog", "SystemIO",
         ]
     ),

@@ -5,6 +5,7 @@ import DataDirectory
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
+import MariaDBServer
 import NodeConfig
 package import NodeCore
 import NodeLogging
@@ -361,10 +362,14 @@ import Telemetry
         do { if positions.hasOwnTail { try context.directory.store(doubtAfter: position) } } catch {
             return perform(machine.stepFailed("\(error)"))
         }
-        context.database.binlog.reset(
-            after: position,
-            done: step("the database's binlog could not be reset: ") { this, _ in this.machine.binlogReset(this.view) }
-        )
+        let placeholder: BinlogPlaceholder? = context.replicationLog.placeBinlogPlaceholder()
+        let done: LocalDatabase.ResultHandler<Void> = step("the database's binlog could not be reset: ") { this, _ in
+            this.machine.binlogReset(this.view)
+        }
+        context.database.binlog.reset(after: position) {
+            placeholder?.remove()
+            done($0)
+        }
     }
 
     private func recordReconciliation(at position: Position, replacedData: Bool) throws(SystemError) {

@@ -125,7 +125,9 @@ import SystemIO
 
     /// The position must be durable before the marker is removed.
     private func setPosition(_ gtid: GTID, _ done: @escaping RestoreHandler) {
+        let placeholder: BinlogPlaceholder? = context.replicationLog.placeBinlogPlaceholder()
         context.database.replica.setPosition(gtid) { result in
+            placeholder?.remove()
             if case .failure(let error) = result {
                 return done(.failure(.interrupted("the snapshot's position could not be set: \(error)")))
             }

@@ -352,7 +352,7 @@ package struct Adoption {
             throw CommandFailure("\(fields[0]) is in use again; move it away first")
         }
         let names = (try? FileIO.entryNames(in: database)) ?? []
-        let binlogs = names.filter { $0.contains(/^binlog\.\d+$/) }.sorted()
+        let binlogs = names.filter { $0.contains(/^binlog\.\d{6,10}$/) }.sorted()
         if let reason = evidenceOfWrites(binlogs) {
             throw CommandFailure(
                 "the adoption can no longer be undone, because \(reason); use mariadb-dump to take the data out"
@@ -379,7 +379,7 @@ package struct Adoption {
             return "this node has been a slave"
         }
         guard let first = binlogs.first else { return nil }
-        guard first == "binlog.000001" else { return "the node has purged its first binlog" }
+        guard files([:]).beginsWithoutHistory(first) else { return "the node has purged its first binlog" }
         guard let count = files([:]).clientTransactionCount(in: binlogs) else { return "its binlog cannot be read" }
         return count == 0 ? nil : "clients have committed \(count) transaction\(count == 1 ? "" : "s")"
     }

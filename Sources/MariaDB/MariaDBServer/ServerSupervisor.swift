@@ -93,6 +93,9 @@ struct ServerSupervisor {
         // Also remove the socket of a killed server, which would make the server appear to be running.
         defer { for path in secrets + [paths.socket, paths.secretOptionsFile] { unlink(path) } }
         unlink(paths.socket)
+        // Without it, a gateway only refuses readers by file and offset.
+        let placeholder: BinlogPlaceholder? = try? BinlogPlaceholder(in: paths.dataDirectory)
+        defer { placeholder?.remove() }
         let server: ServerProcess = try ServerProcess(
             MariaDBPrograms(server: options.program),
             arguments,
@@ -120,6 +123,7 @@ struct ServerSupervisor {
             return .exited(how: "\(child.reap())", lastLogLines: log.lastLines(), healthyMs: 0)
         case .ready(let version):
             for path in secrets { unlink(path) }
+            placeholder?.remove()
             do throws(MariaDBServerError) {
                 if let line = log.initFileError() { throw .accountsRefused(line) }
                 if let record, record.pendingUpgrade != nil { try upgrade(record, paths, log) }

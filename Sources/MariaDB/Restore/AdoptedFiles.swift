@@ -150,6 +150,16 @@ package struct AdoptedFiles {
     }
 
     /// That event's checksum does not cover the flag of a file that is in use.
+    /// Whether no transaction precedes a binlog file. Its second event lists those that do.
+    package func beginsWithoutHistory(_ name: String) -> Bool {
+        let descriptor: Int32 = open("\(datadir)/\(name)", O_RDONLY | O_CLOEXEC)
+        defer { close(descriptor) }
+        guard let offset = Self.endOfFormatDescription(in: descriptor),
+            let bytes = try? FileIO.read(descriptor, from: offset, count: 4096)
+        else { return false }
+        return bytes.withUnsafeBytes { EventHeader($0)?.type == .gtidList && (try? GTIDList(event: $0))?.gtids == [] }
+    }
+
     private static func endOfFormatDescription(in descriptor: Int32) -> Int? {
         (try? FileIO.read(descriptor, from: 4, count: EventHeader.byteCount))?.withUnsafeBytes { EventHeader($0) }.map {
             4 + $0.eventBytes

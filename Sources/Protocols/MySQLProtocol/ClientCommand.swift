@@ -25,8 +25,8 @@ package enum ClientCommand: Equatable, Sendable {
     case resetStatement(UInt32)
     case fetch(UInt32, rows: UInt32)
     case setMultiStatements(Bool)
-    /// COM_REGISTER_SLAVE, with the complete payload and the replica's server ID.
-    case registerReplica([UInt8], serverID: UInt32)
+    /// COM_REGISTER_SLAVE, with the complete payload.
+    case registerReplica([UInt8])
     /// COM_BINLOG_DUMP, with the complete payload.
     case dumpBinlog([UInt8])
     /// An unknown or malformed command.
@@ -86,7 +86,7 @@ package enum ClientCommand: Equatable, Sendable {
         case 0x0e: return .ping
         case 0x11: return .changeUser(try ChangeUser(&reader, capabilities))
         case 0x12: return .dumpBinlog([code] + reader.unreadBytes)
-        case 0x15: return .registerReplica([code] + reader.unreadBytes, serverID: try reader.integer(UInt32.self))
+        case 0x15: return .registerReplica([code] + reader.unreadBytes)
         case 0x16: return .prepare([UInt8](reader.unreadBytes))
         case 0x17: return .execute(try reader.integer(UInt32.self), [UInt8](reader.unreadBytes))
         case 0x18:

@@ -46,6 +46,25 @@ package struct PayloadChunk {
         self.isFirst = isFirst
         self.isLast = isLast
     }
+
+    /// Passes a whole payload on as the chunks of its packets.
+    package static func split(_ payload: UnsafeRawBufferPointer, into body: (PayloadChunk) -> Void) {
+        let chunkBytesMax: Int = 1 << 20
+        for start in stride(from: 0, through: payload.count, by: Packet.payloadBytesMax) {
+            let end: Int = min(payload.count, start + Packet.payloadBytesMax)
+            for offset in stride(from: start, to: max(end, start + 1), by: chunkBytesMax) {
+                let chunkEnd: Int = min(end, offset + chunkBytesMax)
+                body(
+                    PayloadChunk(
+                        bytes: UnsafeRawBufferPointer(rebasing: payload[offset..<chunkEnd]),
+                        packetBytes: offset == start ? end - start : nil,
+                        isFirst: offset == 0,
+                        isLast: chunkEnd == end && end - start < Packet.payloadBytesMax
+                    )
+                )
+            }
+        }
+    }
 }
 
 /// Splits a byte stream into payloads, and reassembles payloads that span several packets.

@@ -17,7 +17,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case loggingIn(ClientHandshake)
         case serving
         /// The node is streaming the binlog to the client, and ignores the client's further input.
-        case streamingBinlog(ReplicaFeed)
+        case streamingBinlog
         case closing
     }
 
@@ -36,8 +36,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private var longDataBytes = 0
     var pendingUserChanges: [(change: ClientCommand.ChangeUser, options: LoginOptions)] = []
     var failedUserChangeCount = 0
-    private var replicaVariables = ReplicaVariables()
-    private var replicaRegistration: (command: [UInt8], serverID: UInt32)?
+    private var replicaRegistration: [UInt8] = []
     private var replySequence: UInt8 = 1
     var queuedRequests: [(request: ClientRequest, shape: ReplyEncoding)] = []
     /// The prepared statement that the last queued request prepares or executes, if any.
@@ -138,12 +137,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         if channel.isOpen { channel.closeWhenPeerIsGone() }
     }
 
-    func outputDrained() {
-        if case .streamingBinlog(let feed) = state { feed.drained() } else { session.sendBufferDrained() }
-    }
+    func outputDrained() { session.sendBufferDrained() }
     func channelClosed(_ end: ChannelCloseReason) {
         if case .loggingIn(let handshake) = state { handshake.abort() }
-        if case .streamingBinlog(let feed) = state { feed.close() }
         session.connectionEnded()
         replies.session = nil
         service.environment.loop.cancel(loginTimer.take())
@@ -221,7 +217,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .quit: enqueue(.command(.quit), .noReply)
         case .ping: enqueue(.validate, .okPacket)
         case .query(let sql):
-            if answerReplicaSetupQuery(sql) || replies.answerWarningsQuery(to: sql) { return }
+            if answerSemiSyncQuery(sql) || replies.answerWarningsQuery(to: sql) { return }
             let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
             if sql.first == UInt8(ascii: "."), let request = DotCommand.parse(sql) {
                 return enqueue(request, ReplyEncoding(kind: .result, isCommand: true))
@@ -266,10 +262,12 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
                 .statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))),
                 ReplyEncoding(kind: .fetchedRows)
             )
-        case .registerReplica(let command, let serverID):
-            replicaRegistration = (command, serverID)
+        case .registerReplica(let command):
+            replicaRegistration = command
             enqueue(.command(.ping), .okPacket)
-        case .dumpBinlog(let command): startBinlogStream(command)
+        case .dumpBinlog(let command):
+            state = .streamingBinlog
+            enqueue(.dump(ReaderRequest(command: command, registration: replicaRegistration)))
         case .unknown(let code): refuse(1047, "08S01", "Unknown command \(code)")
         }
     }
@@ -297,38 +295,13 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     // MARK: Replicas
 
-    /// Answers a replica's setup queries. The variables that it sets are saved for the connection that will stream the
-    /// binlog.
-    private func answerReplicaSetupQuery(_ sql: [UInt8]) -> Bool {
-        guard replies.hasNoPendingReplies, queuedRequests.isEmpty, let answer = replicaVariables.answer(to: sql) else {
-            return false
-        }
+    /// No commit waits for a replica, so it is told that the node does not use semi-synchronous replication.
+    private func answerSemiSyncQuery(_ sql: [UInt8]) -> Bool {
+        guard replies.hasNoPendingReplies, queuedRequests.isEmpty, let column = ReaderRequest.semiSyncColumn(in: sql)
+        else { return false }
         replies.expectReply(.result)
-        switch answer {
-        case .ok: replies.ended(ResultEnd())
-        case .value(let column, let value): replies.writeTable([column], [[value]])
-        }
+        replies.writeTable([column], [["0"]])
         return true
-    }
-
-    private func startBinlogStream(_ dump: [UInt8]) {
-        guard replies.hasNoPendingReplies,
-            let feed = ReplicaFeed(
-                channel,
-                session,
-                replicaVariables,
-                registration: replicaRegistration?.command,
-                dump: dump
-            )
-        else {
-            let advice =
-                session.isRemote
-                ? "on the master port of a slave, or through a gateway; connect to mysql.listen of a node"
-                : "now; try again shortly"
-            return refuse(1236, "HY000", "this node's binlog can't be read \(advice)")
-        }
-        state = .streamingBinlog(feed)
-        session.registerAsReplica(serverID: replicaRegistration?.serverID ?? 0)
     }
 
     // MARK: Prepared statements

@@ -215,7 +215,7 @@ package final class ClientService {
         let nowMs: Int = EventLoop.nowMs()
         for session in Array(sessions.values)
         where session.isIdle && !session.isInTransaction && !session.identity.isLoggingIn {
-            if nowMs - session.lastActiveAtMs >= idleMs { session.client?.closeWhenSent() }
+            if nowMs - session.lastActiveAtMs >= idleMs { session.closeForStop() }
         }
     }
 
@@ -301,7 +301,7 @@ package final class ClientService {
     /// Lets running requests finish within `shutdown.drainMs`, and calls `done` once all clients are gone.
     func drain(_ done: @escaping () -> Void) {
         onAllSessionsEnded = done
-        for session in Array(sessions.values) where session.isIdle { session.client?.closeWhenSent() }
+        for session in Array(sessions.values) where session.isIdle { session.closeForStop() }
         if sessions.isEmpty { return onAllSessionsEnded.take()?() ?? () }
         environment.loop.after(milliseconds: environment.settings.shutdown.drainTimeoutMs) { [self] in
             guard !sessions.isEmpty else { return }

@@ -26,7 +26,7 @@ package final class ClientSession: IterationEndWork {
     /// The slave that forwards this session, if one does.
     private(set) var forwardingSlave: NodeID?
     private(set) var lastActiveAtMs = EventLoop.nowMs()
-    private(set) var readsBinlog = false
+    private var binlogFeed: BinlogFeed?
     private(set) lazy var upkeep: ConnectionUpkeep = ConnectionUpkeep(scope, statementDriver.localExecutor, self)
     private let connectedAtMs = EventLoop.nowMs()
     private let scope: SessionScope
@@ -77,6 +77,7 @@ package final class ClientSession: IterationEndWork {
     var lastingWork: LastingWork? {
         report.lastingWork(holdsServerLocks: statementDriver.localExecutor.connectionFacts.holdsServerLocks)
     }
+    var readsBinlog: Bool { binlogFeed != nil }
     var isInTransaction: Bool { scope.state.inTransaction }
     var isIdle: Bool { unansweredRequestCount == 0 && pipeline.isEmpty }
 
@@ -89,9 +90,6 @@ package final class ClientSession: IterationEndWork {
 
     /// Makes this a session of the master port.
     package func bindToMaster() { scope.state.portChosen(isMasterPort: true) }
-
-    /// Whether it is a session of the master port, and another node is master.
-    package var isRemote: Bool { scope.state.isBoundToMaster && environment.role == .slave }
 
     package func allowMultipleStatements(_ isAllowed: Bool) { scope.state.multipleStatementsChosen(isAllowed) }
 
@@ -132,6 +130,7 @@ package final class ClientSession: IterationEndWork {
     /// Called when the client has read enough of its replies for more to be sent.
     package func sendBufferDrained() {
         statementDriver.resumeReply()
+        binlogFeed?.resume()
         beginNextRequests()
     }
 
@@ -142,7 +141,7 @@ package final class ClientSession: IterationEndWork {
         scope.replies.statementEnded(scope, isAnswered: false)
         if isKilled { statementDriver.killBeforeClosing() }
         statementDriver.close()
-        if readsBinlog { environment.sharedState.replicas.unregister(identity.clientNumber) }
+        binlogFeed.take()?.close()
         if isVerifying { environment.admin.cancel(for: identity) }
         gatewayHandshake.take()?.abort()
         identity.disconnected()
@@ -275,46 +274,32 @@ package final class ClientSession: IterationEndWork {
         scope.isReplaying = options.pinnedValues != nil
     }
 
-    // MARK: MariaDB replicas that read the binlog
+    // MARK: Readers of the binlog
 
-    /// The database target from which the client can read the local binlog, or nil if it may not read the binlog now.
-    package var binlogTarget: DatabaseTarget? {
-        guard identity.maySendRequests, !isRemote, environment.node.dataRefusal == nil,
-            var target = environment.database?.target
-        else { return nil }
-        target.account = identity.account ?? target.account
-        return target
-    }
-
-    package func prepareBinlog(_ done: @escaping (ReplyError?) -> Void) {
-        guard !environment.isGateway else { return done(.gatewayHasNoDatabase) }
-        environment.callDelegate({ $0.prepareBinlog($1) }, done: done)
-    }
-
-    package func findRetainedEvents(after position: Position, _ done: @escaping (RetainedEvents?) -> Void) {
-        environment.callDelegate({ $1($0.retainedEvents(after: position)) }, done: done)
-    }
-
-    package func registerAsReplica(serverID: UInt32) {
-        environment.sharedState.replicas.register(
-            identity.clientNumber,
-            StockReplica(serverID: serverID, address: identity.remoteAddress ?? "127.0.0.1")
-        )
-        readsBinlog = true
-    }
-
-    /// Returns whether a quorum has stored the transaction. If not, `later` is called once a quorum has.
-    package func maySendToReplica(_ transaction: GTID, later: @escaping () -> Void) -> Bool {
-        let position = Position(transaction)
-        // A slave's database has only committed transactions.
-        guard environment.role == .master, environment.commitsWaitForQuorum,
-            environment.appliedPosition.value < position
-        else {
-            environment.sharedState.replicas.recordSentPosition(position, to: identity.clientNumber)
-            return true
+    /// A dump takes its parameters from user variables, which a client may have set in any way.
+    private func readVariables(for request: ReaderRequest) {
+        let sink: any ReplySink = scope.replies.clientSink
+        scope.replies.clientSink = CapturedRow(insteadOf: sink) { [self] result in
+            scope.replies.clientSink = sink
+            environment.loop.after(milliseconds: 0) { [self] in
+                var complete: ReaderRequest = request
+                complete.adoptVariables((try? result.get()) ?? [])
+                if let error = result.failure { disconnect(with: error) } else { feedBinlog(complete) }
+            }
         }
-        statementDriver.wait(for: position, milliseconds: 3_600_000) { [self] in if $0 { later() } else { close() } }
-        return false
+        statementDriver.run(Array(ReaderRequest.variablesSQL.utf8), .text, number: pipeline.lastBegunNumber)
+    }
+
+    /// The session counts as idle from now on, so that no switchover waits for it.
+    private func feedBinlog(_ request: ReaderRequest) {
+        guard client != nil else { return }
+        unansweredRequestCount = 0
+        statementDriver.leaveDirectPath()
+        binlogFeed = BinlogFeed(scope, statementDriver, request) { [self] error in
+            if let error { answer(error) }
+            client?.closeWhenSent()
+        }
+        binlogFeed?.start()
     }
 
     // MARK: Requests
@@ -356,7 +341,8 @@ package final class ClientSession: IterationEndWork {
             unansweredRequestCount = 1
             perform(request)
         }
-        if isIdle, inputHasEnded || environment.conditions.isStopping { client?.closeWhenSent() }
+        if isIdle, inputHasEnded { client?.closeWhenSent() }
+        if isIdle, environment.conditions.isStopping { closeForStop() }
     }
 
     package func loopIterationEnded() {
@@ -412,6 +398,9 @@ package final class ClientSession: IterationEndWork {
             statementDriver.questions.answer(request) { [self] result in
                 if client != nil { answer(result.failure, or: (try? result.get()) ?? []) }
             }
+        case .dump(let request):
+            guard identity.maySendRequests else { return disconnect(with: .authRequired) }
+            if scope.state.isForwarded { feedBinlog(request) } else { readVariables(for: request) }
         case .resetConnection:
             guard identity.maySendRequests else { return answer(.authRequired) }
             statementDriver.resetConnection { [self] in
@@ -490,6 +479,9 @@ package final class ClientSession: IterationEndWork {
     }
 
     func close() { client?.close() }
+
+    /// Closes an idle session, because this process stops.
+    func closeForStop() { if let binlogFeed { binlogFeed.stop() } else { client?.closeWhenSent() } }
 
     /// Ends the session together with its running statement. `close` alone would let a write run to its end.
     func kill() {

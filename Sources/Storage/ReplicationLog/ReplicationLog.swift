@@ -5,6 +5,7 @@ package import EventLoop
 import Glibc
 package import LocalDatabase
 import MariaDBConnector
+package import MariaDBServer
 package import NodeConfig
 package import NodeLogging
 import Replication
@@ -161,20 +162,20 @@ import SystemIO
         }
     }
 
+    /// Call this before RESET MASTER. If it fails, a gateway only refuses readers by file and offset.
+    package func placeBinlogPlaceholder() -> BinlogPlaceholder? {
+        database.isPrivate ? try? BinlogPlaceholder(in: binlogDirectory) : nil
+    }
+
     /// Replaces the binlog of a stopped replica by an empty one that continues `history`, and is complete from there
     /// on.
     package func restartBinlog(after history: LogHistory, done: @escaping @LoopActor (StepResult) -> Void) {
-        // The server numbers its next file after the highest one in the directory. A reader's former coordinates thus
-        // never name a new file.
-        let numbers = ((try? DiskFile.names(in: binlogDirectory)) ?? []).compactMap {
-            Int($0.trimmingPrefix("binlog."))
-        }
-        let placeholder = "\(binlogDirectory)/binlog.\((numbers.max() ?? 0) + 1)"
-        if mknod(placeholder, S_IFREG | 0o600, 0) != 0 {
-            return done(.failure("\(SystemError("mknod \(placeholder)"))"))
+        let placeholder: BinlogPlaceholder
+        do throws(SystemError) { placeholder = try BinlogPlaceholder(in: binlogDirectory) } catch {
+            return done(.failure("\(error)"))
         }
         database.restartBinlog(state: history.gtidState.suffix(JournalFiles.headerWritersMax)) { [self] result in
-            unlink(placeholder)
+            placeholder.remove()
             do {
                 try result.get()
                 try directory.store(hasPartialBinlog: false)

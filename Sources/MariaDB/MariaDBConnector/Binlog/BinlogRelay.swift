@@ -33,22 +33,13 @@ package final class BinlogRelay: ChannelHandler {
     /// The annotation event with the text of the statement whose row events follow.
     private var heldAnnotation: [UInt8]?
 
-    /// - Parameters:
-    ///   - target: uses the replica's own account, so the database checks its privileges.
-    ///   - registration, dump: the replica's commands as complete payloads. A client that only reads the binlog sends
-    ///     no registration.
-    package init(
-        _ loop: EventLoop,
-        _ target: DatabaseTarget,
-        _ variables: ReplicaVariables,
-        registration: [UInt8]?,
-        dump: [UInt8],
-        for owner: any BinlogRelayOwner
-    ) {
-        self.dumpCommand = dump
+    /// - Parameter target: uses the replica's own account, so the database checks its privileges.
+    package init(_ loop: EventLoop, _ target: DatabaseTarget, _ request: ReaderRequest, for owner: any BinlogRelayOwner)
+    {
+        self.dumpCommand = request.command
         self.owner = owner
         var target = target
-        target.setupStatements += variables.replayStatements
+        target.setupStatements += request.setupStatements
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
             this.connectAttempt = nil
             switch result {
@@ -56,8 +47,8 @@ package final class BinlogRelay: ChannelHandler {
             case .success(let connection):
                 let channel = connection.handOver(to: this)
                 this.channel = channel
-                if let registration { return channel.write(PacketWriter.framed(registration, sequence: 0)) }
-                this.beginDump()
+                guard !request.registration.isEmpty else { return this.beginDump() }
+                channel.write(PacketWriter.framed(request.registration, sequence: 0))
             }
         }
     }

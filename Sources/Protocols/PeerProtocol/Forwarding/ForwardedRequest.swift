@@ -54,13 +54,16 @@ package enum ForwardedRequest: Equatable, Sendable {
     /// reply.
     case traceDDL, permitDDL
     case ddlOutcome(DDLMark)
+    /// The master sends the packets of its binlog as `ForwardedReply.rowPiece`, and then an error or the end of the
+    /// connection.
+    indirect case dump(ReaderRequest)
 
     enum Kind: UInt8 {
         case preparation = 1, execution, fetch, closeCursor, fieldList, loginOptions, login, filePart, interruption,
             commitID, identity, runOptions
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession,
             beginSession
-        case keepAlive, kill, moreStatements, reset, claim, locks, traceDDL, permitDDL, ddlOutcome
+        case keepAlive, kill, moreStatements, reset, claim, locks, traceDDL, permitDDL, ddlOutcome, dump
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being
@@ -114,6 +117,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .traceDDL: .traceDDL
         case .permitDDL: .permitDDL
         case .ddlOutcome: .ddlOutcome(try DDLMark(&reader))
+        case .dump: .dump(try ReaderRequest(&reader))
         case .claim: .claim(MasterTerm(rawValue: try reader.integer(UInt64.self)))
         case .database: .database([UInt8](reader.unreadBytes))
         case .checkNames:
@@ -225,6 +229,9 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .ddlOutcome(let mark):
             begin(.ddlOutcome)
             frame += mark.forwardingBytes
+        case .dump(let request):
+            begin(.dump)
+            request.encode(into: &frame)
         case .claim(let term):
             begin(.claim)
             frame.append(littleEndian: term.rawValue)

@@ -245,6 +245,7 @@ package struct ForwardingMachine {
             return []
         }
         if case .locks = step, !masterSplitsRequests { return finishExchange(.stateLost) }
+        if case .dump = step, !masterSplitsRequests { return finishExchange(.rejected(.masterCannotDump)) }
         if case .ddlOutcome = step, !masterSplitsRequests {
             return finishExchange(.succeeded(fields: TransactionOutcome.untraceable.replyFields))
         }
@@ -477,7 +478,7 @@ package struct ForwardingMachine {
             )
             return [.disconnect]
                 + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
-        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .commitID, .beginSnapshot:
+        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .commitID, .beginSnapshot:
             return finishExchange(.rejected(error))
         case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
         case .database:
@@ -742,6 +743,12 @@ package struct ForwardingMachine {
 }
 
 extension ReplyError {
+    fileprivate static let masterCannotDump: ReplyError = ReplyError(
+        number: 1236,
+        state: "HY000",
+        message: Array("the master runs release 0.4.0, whose binlog can be read only at its own port".utf8)
+    )
+
     /// ER_DBACCESS_DENIED_ERROR, ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED
     fileprivate var deniesLogin: Bool {
         [.node(.auth), .database(1044), .database(1045), .database(1698), .database(4151)].contains(code)

@@ -34,6 +34,8 @@ package enum ForwardingStep {
     case locks(CarriedLocks)
     /// Asks whether a former master's DDL is in the log.
     indirect case ddlOutcome(DDLMark)
+    /// Asks for the binlog. It ends only with an error, or with the connection.
+    indirect case dump(ReaderRequest)
 
     /// The reply to `checkNames` if none does. Any other success means that one may.
     package static let noLastingWritesReply: [ReplyField] = [.bareKey("none")]
@@ -50,7 +52,7 @@ package enum ForwardingStep {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
         case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome,
-            .checkNames, .claim, .locks, .ddlOutcome:
+            .checkNames, .claim, .locks, .ddlOutcome, .dump:
             false
         }
     }
@@ -61,7 +63,7 @@ package enum ForwardingStep {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
-            .commitID, .beginSnapshot, .checkNames, .claim, .locks, .ddlOutcome, .reset:
+            .commitID, .beginSnapshot, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset:
             false
         }
     }
@@ -69,7 +71,7 @@ package enum ForwardingStep {
     /// Whether the step is the last of its exchange, and its reply is the outcome.
     var isQuestion: Bool {
         switch self {
-        case .outcome, .checkNames, .claim, .locks, .ddlOutcome: true
+        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
             .commitID, .beginSnapshot, .statement, .closeCursor, .reset:
             false
@@ -81,7 +83,7 @@ package enum ForwardingStep {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement,
-            .closeCursor, .outcome, .checkNames, .claim, .locks, .ddlOutcome, .reset:
+            .closeCursor, .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset:
             isReplyRelayed
         }
     }
@@ -156,7 +158,7 @@ struct ReplayProgress {
             isLinearizable = false
             isAutocommitOff = false
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome,
-            .checkNames, .claim, .locks, .ddlOutcome:
+            .checkNames, .claim, .locks, .ddlOutcome, .dump:
             break
         }
     }

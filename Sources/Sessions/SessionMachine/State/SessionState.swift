@@ -153,6 +153,12 @@ package struct SessionState {
 
     package var inTransaction: Bool { local.inTransaction || forwarding.session.pins.contains(.transaction) }
 
+    /// Whether the session has a transaction or locks on the master, which a change of master would have to move.
+    package var holdsLocks: Bool {
+        inTransaction
+            || !forwarding.session.pins.isDisjoint(with: [.tableLocks, .advisoryLocks, .backupStage, .backupLock])
+    }
+
     /// The pins that a forwarded session reports to its slave. A broken transaction counts as open until its ROLLBACK.
     package var reportedPins: PinReasons { brokenTransactionError == nil ? local.pins : local.pins.union(.transaction) }
 

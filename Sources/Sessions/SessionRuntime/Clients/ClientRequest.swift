@@ -31,6 +31,8 @@ package enum ClientRequest: Equatable, Sendable {
     case claim(MasterTerm)
     case locks(CarriedLocks)
     case ddlOutcome(DDLMark)
+    /// The binlog is the reply, and no request follows. A forwarded request has the variables of the client's session.
+    indirect case dump(ReaderRequest)
     /// It concerns the next statement, and has no reply.
     case traceDDL
     /// Discards the session's state, except for its current database.
@@ -49,7 +51,7 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed,
-            .fatal, .database, .checkNames, .claim, .locks, .ddlOutcome, .traceDDL, .resetConnection, .validate:
+            .fatal, .database, .checkNames, .claim, .locks, .ddlOutcome, .traceDDL, .resetConnection, .validate, .dump:
             false
         }
     }
@@ -85,6 +87,7 @@ extension ClientRequest {
         case .claim(let term)?: self = .claim(term)
         case .locks(let locks)?: self = .locks(locks)
         case .ddlOutcome(let mark)?: self = .ddlOutcome(mark)
+        case .dump(let request)?: self = .dump(request)
         case .traceDDL?: self = .traceDDL
         case .commitID(let id)?: self = .commitID(id)
         case .reset?: self = .resetConnection

@@ -32,6 +32,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     /// Whether the current request may commit, so that its reply acknowledges a write.
     private var mayCommit = false
+    /// It is set while the request is a dump of the binlog.
+    private weak var dumpReceiver: (any DumpReceiver)?
     private let onNamedLocksLost: () -> Void
     /// Called when the master has ended the connection between two requests, with whether it has given a reason.
     var onLostWhileIdle: ((_ isDeliberate: Bool) -> Void)?
@@ -91,6 +93,13 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         if isLoginLost { return done(.rejected(.loginConnectionLost)) }
         self.onOutcome = done
         perform(leaveReplacedMaster() + scope.state.forwarding.sendStatelessRequest(step, hasAccount: hasLogin))
+    }
+
+    func dump(_ request: ReaderRequest, for receiver: any DumpReceiver) {
+        dumpReceiver = receiver
+        sendStatelessRequest(.dump(request)) { [weak receiver] outcome in
+            if case .rejected(let error) = outcome { receiver?.dumpEnded(error) } else { receiver?.dumpEnded(nil) }
+        }
     }
 
     func logIn(_ options: LoginOptions, database: [UInt8]?, done: @escaping (ExecutionOutcome) -> Void) {
@@ -241,6 +250,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .claim(let term): connection.send(.claim(term))
         case .locks(let locks): connection.send(.locks(locks))
         case .ddlOutcome(let mark): connection.send(.ddlOutcome(mark))
+        case .dump(let request): connection.send(.dump(request))
         }
     }
 
@@ -284,6 +294,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .announcedVariables(let setting): return scope.state.forwarding.variablesAnnounced(setting)
         case .announcedDDL(let mark): return perform(scope.state.forwarding.ddlAnnounced(mark))
         case .carriedLocks(let locks, let hasBegunRequest): return locksCarried(locks, hasBegunRequest: hasBegunRequest)
+        case .rowPiece(let piece) where dumpReceiver != nil:
+            if dumpReceiver?.received(piece) == false { connection?.pauseReading() }
+            return
         // A report of progress does not keep DDL from running again.
         case .progress(let report): return scope.replies.progress(report)
         // The master closes a session that has been idle for too long.

@@ -3,7 +3,6 @@ import Digests
 import Dispatch
 import EventLoop
 import MySQLProtocol
-import SessionRuntime
 
 /// Turns the events of one of the node's own log files into the payloads of a binlog dump. It stops when it is
 /// released.
