@@ -21,12 +21,12 @@ struct VerifyCommand: ParsableCommand {
 
     @Argument(
         help: ArgumentHelp(
-            "The node's address, or its data directory, which needs no login.",
+            "The node's address, or its data directory, which needs no login (default: this machine's node).",
             valueName: "host:port or directory"
         ),
         transform: parseEndpoint
     )
-    var place: NodeEndpoint
+    var place: NodeEndpoint?
 
     @Argument(
         help: ArgumentHelp("The database or table to compare (default: everything).", valueName: "database[.table]"),
@@ -60,7 +60,12 @@ struct VerifyCommand: ParsableCommand {
     }
 
     func run() throws {
-        var options = VerifyOptions(place: place, scope: scope ?? .all, format: format, user: user)
+        var options = VerifyOptions(
+            place: place ?? ClusterOptions.accessibleLocalNode,
+            scope: scope ?? .all,
+            format: format,
+            user: user
+        )
         if let passwordFile { options.password = try readPassword(from: passwordFile) }
         options.tls = try encryption.makeConsoleTLS()
         throw ExitStatus.subcommandExit(runVerify(options))

@@ -41,7 +41,8 @@ package struct AlarmClient {
 
     /// - Parameter isForced: whether the receiver is stored although a test has failed.
     package func enable(_ receiver: AlarmReceiver, isForced: Bool) throws(CommandFailure) {
-        guard try askMaster(.describe(comparing: receiver))["stored"] == nil else {
+        let former: AdminReply = try askMaster(.describe(comparing: receiver))
+        guard former["stored"] == nil else {
             return report("The cluster has this receiver already. ddbnode alarms test sends a test.", hasChanged: false)
         }
         guard try sendTests(to: receiver).values.allSatisfy(\.isEmpty) || isForced else {
@@ -49,7 +50,8 @@ package struct AlarmClient {
         }
         _ = try askMaster(.store(receiver))
         if receiver.heartbeat == nil {
-            terminal.warn("without --heartbeat, nobody hears of the loss of all nodes and gateways")
+            let removal: String = former["heartbeat"].map { "the heartbeat to \($0) has been removed; " } ?? ""
+            terminal.warn(removal + "without --heartbeat, nobody hears of the loss of all nodes and gateways")
         }
         report("Alarms are on. Check that each test has arrived.", hasChanged: true)
     }

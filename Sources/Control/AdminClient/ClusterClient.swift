@@ -41,9 +41,12 @@ package final class ClusterClient {
     private func failure(_ error: CommandConnection.Failure) -> CommandFailure {
         switch error {
         case .unreachable(let reason):
-            let advice =
+            // On a machine with both roles, the service ddbnode is the other one.
+            let service: Substring? = "\(access.endpoint)".wholeMatch(of: /\/var\/lib\/(ddbnode-(?:node|gateway))/)?.1
+            let start: String = service.map { "run systemctl start \($0)" } ?? "start that node"
+            let advice: String =
                 reason == "permission denied"
-                ? "run the command as root or as the node's user" : "start that node, or name another"
+                ? "run the command as root or as the node's user" : "\(start), or name another"
             return CommandFailure("cannot reach the node at \(access.endpoint): \(reason); \(advice)", .unavailable)
         case .refused(.authRequired, _):
             return CommandFailure(

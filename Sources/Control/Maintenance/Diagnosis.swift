@@ -61,7 +61,9 @@ package struct Diagnosis: Sendable {
             guard let facts = inspections[node.id] else { continue }
             checkMachine(of: node, facts)
             let master: Inspection? = node.isMaster || node.isWitness ? nil : cluster.master.flatMap { stores[$0.id] }
-            findings += TakeoverReadiness(node: node.id, facts: facts, master: master).findings
+            var readiness: TakeoverReadiness = TakeoverReadiness(node: node.id, facts: facts, master: master)
+            readiness.isBesideGateway = cluster.hasGateway(onMachineOf: node)
+            findings += readiness.findings
         }
         if let early = clockOffsetsMs.min(by: { $0.value < $1.value }),
             let late = clockOffsetsMs.max(by: { $0.value < $1.value }), late.value - early.value > Self.clockSpreadMsMax

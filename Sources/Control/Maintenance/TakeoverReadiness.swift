@@ -7,6 +7,8 @@ struct TakeoverReadiness {
     let facts: Inspection
     /// Nil if the master is unknown, or is this node.
     let master: Inspection?
+    /// Such a node leaves the port 3306 to that gateway.
+    var isBesideGateway: Bool = false
 
     var findings: [Diagnosis.Finding] { obstacles + missingFeatures }
 
@@ -88,6 +90,7 @@ struct TakeoverReadiness {
                     "Node \(node) lacks \(name), so it can neither send nor take a snapshot.",
                     "Install it: apt-get install \(name)."
                 )
+            case _ where name == "mysql.masterListen" && isBesideGateway: nil
             case _ where name == "backup.repository":
                 finding(
                     "takeover-backup",

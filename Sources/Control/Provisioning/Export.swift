@@ -39,6 +39,8 @@ package struct Export {
     package func run(datadir: String?, optionFile: String?) throws(CommandFailure) {
         let target: String = datadir.map(Installation.absolute) ?? database
         let file: String = optionFile.map(Installation.absolute) ?? data + "/my.cnf"
+        let lock: Int32 = try check(target: target, file: file)
+        defer { close(lock) }
         let takeover: TakeoverFiles = TakeoverFiles()
         // The files of a take-over would make the new server read-only, and keep it from its addresses.
         let endsTakeover: Bool = takeover.serverSocket.map(TextFile.parentDirectory) == target
@@ -50,8 +52,6 @@ package struct Export {
                 """
             )
         }
-        let lock: Int32 = try check(target: target, file: file)
-        defer { close(lock) }
         if !isConfirmed {
             terminal.say(
                 "This removes the node's accounts and tables from \(database). The node can never start again."

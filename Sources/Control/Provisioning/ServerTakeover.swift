@@ -66,7 +66,7 @@ package struct ServerTakeover {
     private func requireServices() throws(CommandFailure) {
         guard service.isAvailable, ProcessCommand("systemctl", ["cat", Self.unit]).run().code == 0 else {
             throw CommandFailure(
-                "this command needs root, on a machine on which systemd has the services ddbnode and mariadb",
+                "run this command as root on the old server's machine, where systemd has the services ddbnode and mariadb",
                 .usage
             )
         }

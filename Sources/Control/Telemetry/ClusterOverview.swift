@@ -121,6 +121,14 @@ package struct ClusterOverview: Equatable, Sendable {
 
     /// Whether the node that answered has no part in the cluster, so that the others' silence means nothing.
     package var isReportedByOutsider: Bool { [.removed, .copy].contains(member(reportedBy)?.state) }
+
+    /// The node's service shows that even while the gateway is down.
+    package func hasGateway(onMachineOf node: Member) -> Bool {
+        let host: String = NodeAddress(node.address)?.host ?? ""
+        return node.serviceName == "ddbnode-node"
+            || gateways.contains { $0.address == host || $0.name == host || host.hasPrefix($0.name + ".") }
+    }
+
     package func member(_ id: Int) -> Member? { members.first { $0.id == id } }
 
     /// Returns the members with this address, else those with this host, else those whose host name begins with this

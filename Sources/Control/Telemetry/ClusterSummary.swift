@@ -89,6 +89,9 @@ package struct ClusterSummary: Sendable {
         if masterReport.databaseUnresponsiveMs > Self.silenceThresholdMs {
             return (.critical, "Writes wait: the database of the master, node \(masterReport.id), does not answer.")
         }
+        if masterReport.problems?.contains(where: \.kind.concernsGateway) == true {
+            return (.warning, "The master takes writes, but a gateway is missing, so its application may be down.")
+        }
         guard masterReport.hasAutomaticFailover, !reports.contains(where: \.isFailoverPaused) else {
             return (.warning, "Writes work. If the master fails, they stop until an operator acts.")
         }
@@ -105,7 +108,8 @@ package struct ClusterSummary: Sendable {
     package func problem(of id: Int) -> String? {
         if let condition = condition(of: id) { return condition.phrase }
         if report(id)?.isFailoverPaused == true { return "has failover paused" }
-        return report(id)?.healthProblems.isEmpty == false ? "needs attention" : nil
+        guard let node = report(id), !node.healthProblems.isEmpty else { return nil }
+        return node.problems?.allSatisfy(\.kind.concernsGateway) == true ? "misses a gateway" : "needs attention"
     }
 
     /// Returns the reason why the node does not do its share of the work, if it does not.

@@ -13,8 +13,9 @@ package struct ExportedFiles {
         """
     private static let options: [String] = ["--skip-grant-tables", "--innodb-buffer-pool-size=128M"]
     private static let definersSQL: String = """
-        SELECT definer FROM mysql.event UNION SELECT definer FROM mysql.proc UNION SELECT DEFINER FROM \
-        information_schema.TRIGGERS UNION SELECT DEFINER FROM information_schema.VIEWS
+        SELECT definer FROM mysql.event UNION SELECT definer FROM mysql.proc WHERE db <> 'ddbnode' AND NOT (db = 'sys' \
+        AND LEFT(name, 8) = 'ddbnode_') UNION SELECT DEFINER FROM information_schema.TRIGGERS UNION SELECT DEFINER FROM \
+        information_schema.VIEWS
         """
 
     private let server: ScratchServer

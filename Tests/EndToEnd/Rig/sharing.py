@@ -4,6 +4,7 @@ The commands are those of the manual. The application's machine begins with the 
 """
 
 import json
+import re
 import time
 from pathlib import Path
 
@@ -57,6 +58,12 @@ def add_node(rig: Rig, machine: Machine) -> None:
     require_repeatable(machine, "join", "none", "--gateway", "--if-needed")
     require_repeatable(machine, "gateway", "take-over", "--if-needed")
     expect("All is well", machine, "ddbnode status")
+    require("masterListen" not in machine.attempt("ddbnode", "doctor")[1], "doctor advises the gateway's port for the node")
+    configuration = machine.path("/etc/ddbnode-node/node.json")
+    text = configuration.read_text()
+    configuration.write_text(re.sub(r'("masterListen": *)"off"', r'\1"0.0.0.0:3306"', text))
+    expect("could not listen", machine, "ddbnode restart 3 --yes", succeeds=False)
+    configuration.write_text(text)
     require(main_process(machine) == gateway, "the gateway was restarted")
 
 
@@ -93,6 +100,7 @@ def leave(rig: Rig, shop: Shop, errorless_since: float) -> int:
     shop.sql("INSERT INTO old VALUES ('after')")
     found = {int(number) for number in machine.run(*LOGIN[:1], "-h127.0.0.1", *LOGIN[1:], "SELECT id FROM orders").split()}
     require(orders <= found, f"{len(orders - found)} acknowledged orders are lost")
+    require("ddbnode" not in machine.run("mariadb", "-e", "SELECT User FROM mysql.user"), "an account of the node has stayed")
     expect("", machine, "grep -rl take-over /etc/mysql /etc/systemd", succeeds=False)
     return len(orders)
 

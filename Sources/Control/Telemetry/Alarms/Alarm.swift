@@ -13,7 +13,10 @@ package struct Alarm: Equatable, Codable, Sendable {
     package init(_ problem: HealthProblem, of subject: String) {
         kind = problem.kind
         self.subject = kind.scope == .cluster ? "" : subject
-        text = problem.text
+        // The reader of an alarm has a shell, and no console.
+        text = problem.text.replacing("un .promote force", with: "un ddbnode promote --force").replacing(
+            /un \.(promote|resume|rebuild|switchover|remove)\b/
+        ) { "un ddbnode \($0.1)" }
     }
 
     package static func test(from speaker: String) -> Alarm {
@@ -34,7 +37,7 @@ package struct Alarm: Equatable, Codable, Sendable {
     package var summary: String {
         switch state {
         case .raised: kind.advice.isEmpty ? text : text + " " + kind.advice
-        case .recovered: "This problem is over: " + text
+        case .recovered: "This problem is over, and needs no action. Its alarm was: " + text
         case .test: text
         }
     }

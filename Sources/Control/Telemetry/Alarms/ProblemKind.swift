@@ -61,6 +61,8 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
         }
     }
 
+    var concernsGateway: Bool { self == .gatewayMissing || self == .noGateway }
+
     /// A problem is critical if it stops an application, or if data may be wrong.
     package var severity: EventSeverity {
         switch self {
@@ -85,7 +87,8 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
         case .importFailed: "Run ddbnode import status."
         case .firstStart: "Read the log of the first node."
         case .blocking: "Run ddbnode top, and end that transaction if it is not needed."
-        case .nodeUnreachable: "Check its machine, its service and the network, or run ddbnode remove."
+        case .nodeUnreachable:
+            "Run ddbnode status on its machine, and check the network. Only if it is permanently lost, run ddbnode remove."
         case .nodeDisconnected: "Read its log, and check the network between the nodes."
         case .diskFailed: "Free space on that disk, or repair it."
         case .databaseDown: "Read mariadb.log in its data directory."

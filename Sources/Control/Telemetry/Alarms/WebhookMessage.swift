@@ -36,7 +36,7 @@ package struct WebhookMessage: Equatable, Sendable {
         }
     }
 
-    /// It has only characters that are plain in a header and in a chat.
+    /// It has only characters that are plain in a header and in a chat. A message may arrive long after its time.
     private static func title(of incident: Incident) -> String {
         func plain(_ key: String) -> String {
             String(
@@ -47,6 +47,6 @@ package struct WebhookMessage: Equatable, Sendable {
         }
         let state: String = incident.severity == .info ? incident.eventName : incident.severity.rawValue
         let kind: String = incident.eventName == Alarm.State.test.rawValue ? "" : ": " + plain("kind")
-        return "ddbnode \(plain("cluster")), \(state)\(kind) (from \(plain("speaker")))"
+        return "ddbnode \(plain("cluster")), \(state)\(kind) (from \(plain("speaker")) at \(incident.time))"
     }
 }

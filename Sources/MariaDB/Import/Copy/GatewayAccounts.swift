@@ -44,7 +44,9 @@ struct GatewayAccounts {
                 let listed: String = local.prefix(20).map(\.plainName).joined(separator: ", ")
                 throw OperationFailure(
                     "nothing was changed, because \(name) does not name exactly one local account of a further user. "
-                        + (local.isEmpty ? "The cluster has none." : "The cluster has \(listed).")
+                        + (local.isEmpty
+                            ? "The cluster has none; an import must have copied it first."
+                            : "The cluster has \(listed).")
                 )
             }
             guard account.plugin != "unix_socket" else {

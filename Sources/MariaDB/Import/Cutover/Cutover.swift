@@ -205,7 +205,8 @@ struct Cutover {
     private static func persistenceNote(reverse: Bool) -> String {
         let options =
             ["read_only=ON", "event_scheduler=OFF"] + (reverse ? ReverseReplication.settings.map { "\($0)=\($1)" } : [])
-        return "Before the source restarts, add these options to its my.cnf: \(options.joined(separator: ", "))."
+        return "Before the source restarts, add these options to its my.cnf: \(options.joined(separator: ", ")). "
+            + "ddbnode gateway take-over does that by itself."
     }
 
     /// The binlog does not say that a one-time event has run, and a replica disables every event that it receives.

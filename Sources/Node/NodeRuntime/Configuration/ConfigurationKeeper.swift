@@ -4,6 +4,7 @@ import ClusterModel
 import Consensus
 import DataDirectory
 import EventLoop
+import Glibc
 import LocalDatabase
 import MariaDBServer
 import NodeConfig
@@ -197,8 +198,29 @@ import Telemetry
         guard isSameCluster, isSameID, isSameRole else {
             return "cluster.name, id or role do not match its data directory"
         }
+        if let obstacle = bindObstacle(of: new) { return obstacle }
         // A single node may change its secret by a restart.
         return context.membership.memberSet.members.count > 1 ? secretMismatch(new.cluster) : nil
+    }
+
+    /// Tries the addresses for clients whose ports this node does not have now.
+    private func bindObstacle(of new: NodeSettings) -> String? {
+        func addresses(of settings: NodeSettings) -> [NodeAddress] {
+            [settings.mysql.listenMode, settings.mysql.masterListenMode, settings.http.listenMode].flatMap { mode in
+                if case .addresses(let list) = mode { list } else { [NodeAddress]() }
+            }
+        }
+        let port: UInt16 = context.settings.listenAddress?.port ?? 0
+        let defaultPorts: [UInt16] = [port, port &+ MySQLSettings.portOffset, port &+ HTTPSettings.portOffset]
+        let ownPorts: [UInt16] = defaultPorts + addresses(of: context.settings).map(\.port)
+        // A host name would make the loop wait for a name server.
+        for address in addresses(of: new)
+        where !ownPorts.contains(address.port) && HostAddresses.isNumeric(address.host) {
+            do throws(SystemError) {
+                close(try Listener.BoundSocket(host: address.host, port: address.port).descriptor)
+            } catch { return "it could not listen on \(address): \(error.reason)" }
+        }
+        return nil
     }
 
     /// The reason why the configured secret would cut this node off from the others, or nil if it would not.

@@ -145,6 +145,11 @@ import Testing
         #expect(outbox.next(nowMs: 5)?.incident.summary == "new")
     }
 
+    @Test func `an alarm names the commands of a shell`() {
+        let alarm = Alarm(HealthProblem(.noMaster, "Run .promote force, or run .resume."), of: "")
+        #expect(alarm.text == "Run ddbnode promote --force, or run ddbnode resume.")
+    }
+
     @Test func `names stay text in a chat and in a header`() throws {
         let hostile = incident("The table ```<!channel> <http://a|b> \"x\" has failed.")
         let text = try #require(JSON.members(of: WebhookMessage(hostile, as: .slack).body)?["text"])
