@@ -137,12 +137,14 @@ let product: [Target] = [
     module(
         "Sources/Node/NodeRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "ByteCoding", "CSystem",
-            "ClusterConfig", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop",
+            "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "BlockingClient", "ByteCoding",
+            "CSystem", "ClusterConfig", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
+            "EventLoop",
             "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging",
             "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig",
             "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog",
-            "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO",
+            "SeriesCheck", "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate",
+            "SystemIO",
             "TLS", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
         ],
         plugins: ["BuildCommit"]
@@ -177,7 +179,7 @@ let product: [Target] = [
             "AdminAPI", "AdminClient", "BackupRepository", "BlockingClient", "ByteCoding", "ClusterConfig",
             "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "JoinTokens",
             "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
-            "Replication", "Restore", "SystemIO", "TLS", "Telemetry",
+            "Replication", "Restore", "SeriesCheck", "SystemIO", "TLS", "Telemetry",
         ]
     ),
     module(
@@ -322,9 +324,12 @@ let product: [Target] = [
         "Sources/MariaDB/Import",
         [
             "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CSystem", "ClusterModel", "Console", "Digests",
-            "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "SchemaCatalog", "StatementGate", "SystemIO",
+            "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "SchemaCatalog", "SeriesCheck",
+            "StatementGate",
+            "SystemIO",
         ]
     ),
+    module("Sources/MariaDB/SeriesCheck", ["AdminAPI", "BlockingClient", "ClusterModel", "MariaDBServer", "SystemIO"]),
     pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module(

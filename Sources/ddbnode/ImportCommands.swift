@@ -239,6 +239,8 @@ struct AdoptCommand: ParsableCommand {
     var listen: String?
 
     @Flag(help: "Give the directory back. This works until a client has written to the cluster.") var undo: Bool = false
+    @Flag(help: "Upgrade older files although the installed server cannot parse some of their programs.")
+    var force: Bool = false
     @OptionGroup var repetition: RepetitionOption
     @OptionGroup var output: OutputOptions
 
@@ -252,6 +254,7 @@ struct AdoptCommand: ParsableCommand {
     func run() throws {
         try output.run { terminal in
             var adoption: Adoption = Adoption(data: data, terminal)
+            adoption.isForced = force
             adoption.acceptsNoChange = repetition.ifNeeded
             guard let datadir else {
                 try adoption.undo()

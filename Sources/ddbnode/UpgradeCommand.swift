@@ -1,5 +1,6 @@
 import AdminClient
 import ArgumentParser
+import ClusterModel
 import Maintenance
 
 struct UpgradeCommand: ParsableCommand {
@@ -9,8 +10,9 @@ struct UpgradeCommand: ParsableCommand {
         usage: "ddbnode upgrade [finish | revert] [<node>] [<options>]",
         discussion: """
             Run the command before the upgrade, and after each node. It says where the cluster stands, and names your \
-            next step. It takes a backup, verifies the nodes and, once only the master is left, asks whether to switch \
-            over. The former master then keeps following, until you run one of these:
+            next step. It names the programs and settings that the newer series refuses, takes a backup, verifies the \
+            nodes and, once only the master is left, asks whether to switch over. \
+            The former master then keeps following, until you run one of these:
 
               finish  gives up the way back, so that you can upgrade the last node
               revert  verifies the older node, and makes it master again
@@ -30,6 +32,12 @@ struct UpgradeCommand: ParsableCommand {
     @Flag(help: "Show where the cluster stands and the plan, and change nothing.") var dryRun: Bool = false
     @Flag(help: "Go on without a base backup and a drill.") var noBackup: Bool = false
     @Option(
+        help: ArgumentHelp("The series to prepare for (default: the latest tested one).", valueName: "series"),
+        transform: parseSeries
+    )
+    var to: ServerSeries?
+    @Flag(help: "Go on although the newer series refuses some programs or options.") var force: Bool = false
+    @Option(
         help: ArgumentHelp("Give up if a step makes no progress for this long (default: 5m).", valueName: "duration"),
         transform: parseSeconds
     )
@@ -46,7 +54,14 @@ struct UpgradeCommand: ParsableCommand {
         try cluster.run(at: try nodes.first.map(parseEndpoint)) { client, terminal in
             var upgrade: UpgradeClient = UpgradeClient(client, terminal, timeoutSeconds: timeout ?? 300)
             upgrade.skipsBackup = noBackup
+            upgrade.wantedSeries = to
+            upgrade.isForced = force
             return try upgrade.run(actions.first ?? .advance, isConfirmed: yes, isDryRun: dryRun)
         }
     }
+}
+
+private func parseSeries(_ text: String) throws -> ServerSeries {
+    guard let series = ServerSeries(version: text) else { throw ValidationError("must be a series such as 11.8.") }
+    return series
 }

@@ -120,7 +120,7 @@ package enum AdminCommand: Equatable, Sendable {
     package var mayTakeLong: Bool {
         switch request {
         case .config(let request)?: request != .get
-        case .alarms?: true
+        case .alarms?, .seriesCheck?: true
         default: auditText != nil || self == .inspect
         }
     }

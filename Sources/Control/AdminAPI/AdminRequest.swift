@@ -10,6 +10,8 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     case features
     case config(ConfigRequest)
     case upgradeState
+    /// Asks what fails or changes if the node's programs and settings move between these series.
+    case seriesCheck(from: ServerSeries, to: ServerSeries)
     /// What runs now, and where the time of a period went.
     case sessions, activity(since: Moment, until: Moment)
     case backup(BackupRequest)
@@ -22,7 +24,7 @@ package enum AdminRequest: Equatable, Codable, Sendable {
     /// The audit log gets no secrets, and nothing about a request that only reads.
     package var auditText: String? {
         switch self {
-        case .features, .upgradeState, .sessions, .activity, .importing(.status), .backup(.status),
+        case .features, .upgradeState, .seriesCheck, .sessions, .activity, .importing(.status), .backup(.status),
             .backup(.archiveEnd):
             nil
         case .config(let request): request.auditText
@@ -40,8 +42,9 @@ package enum AdminReply: Equatable, Codable, Sendable {
     case history([ClusterConfiguration.Change])
     /// A quorum has stored the change.
     case changed(revision: Int)
-    /// `origin` is the series in which the node's data began.
-    case upgradeState(record: UpgradeRecord, origin: ServerSeries?)
+    /// `origin` is the series in which the node's data began. `installed` is set if the node's next start would run
+    /// another series.
+    case upgradeState(record: UpgradeRecord, origin: ServerSeries?, installed: ServerSeries? = nil)
     case sessions([SessionActivity], gaps: [String]), activity(ActivityReport)
     case jobStarted(id: String)
     case job(BackupJobStatus)

@@ -73,7 +73,7 @@ package struct ImportClient {
     /// Returns the exit code.
     private func report(_ findings: [ImportFinding]) -> Int32 {
         let obstacles = findings.count { $0.severity == .obstacle }
-        let objects = findings.map { JSON.object(Array(zip(ImportFinding.columns, $0.row.map { .text($0) }))) }
+        let objects = findings.map(\.json)
         let verdict =
             obstacles == 0
             ? "The source can be imported." : "The import cannot start. Obstacles: \(obstacles). Nothing was changed."
@@ -317,4 +317,8 @@ extension ImportReport {
         if let lagMs { parts.append("the lag is \(lagMs / 1000) s") }
         return problem?.message ?? parts.joined(separator: "; ")
     }
+}
+
+extension ImportFinding {
+    var json: JSON { .object(Array(zip(Self.columns, row.map { .text($0) }))) }
 }

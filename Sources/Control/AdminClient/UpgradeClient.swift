@@ -1,5 +1,5 @@
 import AdminAPI
-import ClusterModel
+package import ClusterModel
 import Console
 import JSONCoding
 package import Maintenance
@@ -19,6 +19,9 @@ package struct UpgradeClient {
     private let terminal: Terminal
     private let timeoutSeconds: Int
     package var skipsBackup: Bool = false
+    package var wantedSeries: ServerSeries?
+    /// Whether the upgrade goes on although programs or options will fail.
+    package var isForced: Bool = false
 
     package init(_ client: ClusterClient, _ terminal: Terminal, timeoutSeconds: Int) {
         self.client = client
@@ -31,12 +34,21 @@ package struct UpgradeClient {
     {
         if !isDryRun { try awaitStartingNodes() }
         let plan: UpgradePlan = try makePlan(request)
-        guard !plan.steps.isEmpty else { return report(plan, after: []) }
-        terminal.say(plan.standing + ["", "Plan:"] + plan.steps.enumerated().map { "  \($0 + 1). \($1.sentence)" })
+        let check: SeriesVerdict = try checkSeries(of: plan)
+        guard isForced || !check.hasObstacle else {
+            let advice: String = "Correct that, and run ddbnode upgrade again; --force goes on regardless."
+            let json: JSON = json(plan, steps: [], isDryRun: isDryRun, check, next: [advice])
+            terminal.result(plan.standing + check.lines + ["", "Next: " + advice], json: json)
+            return 1
+        }
+        guard !plan.steps.isEmpty else { return report(plan, after: [], check) }
+        terminal.say(
+            plan.standing + check.lines + ["", "Plan:"] + plan.steps.enumerated().map { "  \($0 + 1). \($1.sentence)" }
+        )
         guard !isDryRun else {
             terminal.result(
                 ["This was a dry run, so nothing was changed."],
-                json: json(plan, steps: plan.steps, isDryRun: true)
+                json: json(plan, steps: plan.steps, isDryRun: true, check, next: plan.next)
             )
             return 0
         }
@@ -57,7 +69,7 @@ package struct UpgradeClient {
         }
         terminal.say("")
         try awaitStartingNodes()
-        return report(try makePlan(request), after: plan.steps)
+        return report(try makePlan(request), after: plan.steps, check)
     }
 
     private func awaitStartingNodes() throws(CommandFailure) {
@@ -72,11 +84,38 @@ package struct UpgradeClient {
         }
     }
 
-    private func state(of node: Int) throws(CommandFailure) -> (record: UpgradeRecord, origin: ServerSeries?) {
-        guard case .upgradeState(let record, let origin) = try client.send(.upgradeState, to: node) else {
+    private typealias NodeState = (record: UpgradeRecord, origin: ServerSeries?, installed: ServerSeries?)
+
+    private func state(of node: Int) throws(CommandFailure) -> NodeState {
+        guard case .upgradeState(let record, let origin, let installed) = try client.send(.upgradeState, to: node)
+        else {
             throw .malformedReply(of: node)
         }
-        return (record, origin)
+        return (record, origin, installed)
+    }
+
+    /// Asks a node that runs the newer series, or else one that has it installed, or else the master.
+    private func checkSeries(of plan: UpgradePlan) throws(CommandFailure) -> SeriesVerdict {
+        let cluster: ClusterOverview = try client.overview()
+        guard let target = plan.target, let master = cluster.master, let former = master.series else {
+            return SeriesVerdict()
+        }
+        let able: [ClusterOverview.Member] = cluster.members.filter {
+            $0.isWorking && !$0.isWitness && $0.features.contains(.seriesCheck)
+        }
+        let newer: ClusterOverview.Member? =
+            able.first { $0.series == target } ?? able.first { (try? state(of: $0.id))?.installed == target }
+        guard let node = newer ?? able.first(where: \.isMaster) else {
+            return SeriesVerdict(method: "The programs and settings were not checked, which needs ddbnode 0.5.0.")
+        }
+        guard case .findings(let findings) = try client.send(.seriesCheck(from: former, to: target), to: node.id) else {
+            throw .malformedReply(of: node.id)
+        }
+        let guess: String =
+            "MariaDB \(target) is not installed yet, so the programs and settings were checked only against what is known "
+            + "of it. The run after the first node asks that server."
+        let asked: String = "MariaDB \(target) on node \(node.id) has checked the programs and settings."
+        return SeriesVerdict(method: newer == nil ? guess : asked, findings: findings)
     }
 
     private func makePlan(_ request: UpgradePlan.Request) throws(CommandFailure) -> UpgradePlan {
@@ -86,7 +125,12 @@ package struct UpgradeClient {
         }
         var facts: UpgradePlan.Facts = UpgradePlan.Facts(now: .now)
         facts.record = try state(of: master).record
-        for node in cluster.members where node.isWorking { facts.origins[node.id] = try? state(of: node.id).origin }
+        for node in cluster.members where node.isWorking {
+            let state: NodeState? = try? state(of: node.id)
+            facts.origins[node.id] = state?.origin
+            facts.installed[node.id] = state?.installed
+        }
+        facts.wanted = wantedSeries
         facts.hasBackups = try client.settings(.get, of: master)[ClusterKeys.repository]?.value != nil
         facts.skipsBackup = skipsBackup
         do throws(OperationPlan.Refusal) { return try UpgradePlan(request, in: cluster, facts) } catch {
@@ -184,14 +228,21 @@ package struct UpgradeClient {
 
     // MARK: The result
 
-    private func report(_ plan: UpgradePlan, after steps: [UpgradePlan.Step]) -> Int32 {
+    private func report(_ plan: UpgradePlan, after steps: [UpgradePlan.Step], _ check: SeriesVerdict) -> Int32 {
         let next: [String] =
             plan.next.isEmpty ? ["No upgrade is in progress."] : ["Next: " + plan.next[0]] + plan.next.dropFirst()
-        terminal.result(plan.standing + [""] + next, json: json(plan, steps: steps, isDryRun: false))
+        let json: JSON = json(plan, steps: steps, isDryRun: false, check, next: plan.next)
+        terminal.result(plan.standing + (steps.isEmpty ? check.lines : []) + [""] + next, json: json)
         return plan.isBlocked ? 1 : 0
     }
 
-    private func json(_ plan: UpgradePlan, steps: [UpgradePlan.Step], isDryRun: Bool) -> JSON {
+    private func json(
+        _ plan: UpgradePlan,
+        steps: [UpgradePlan.Step],
+        isDryRun: Bool,
+        _ check: SeriesVerdict,
+        next: [String]
+    ) -> JSON {
         .object([
             ("stage", .text(plan.stage.rawValue)), ("dry_run", .boolean(isDryRun)),
             (
@@ -204,7 +255,17 @@ package struct UpgradeClient {
             ),
             ("way_back_open", plan.isWayBackOpen.map { .boolean($0) } ?? .text(nil)),
             ("standing", .list(plan.standing.map { .text($0) })), ("steps", .list(steps.map { .text($0.sentence) })),
-            ("next", .text(plan.next.isEmpty ? nil : plan.next.joined(separator: " "))),
+            ("next", .text(next.isEmpty ? nil : next.joined(separator: " "))),
+            ("check", .text(check.method)), ("findings", .list(check.findings.map(\.json))),
         ])
     }
+}
+
+/// The result of a `SeriesCheck`, and how it was obtained.
+private struct SeriesVerdict {
+    var method: String?
+    var findings: [ImportFinding] = []
+
+    var hasObstacle: Bool { findings.contains { $0.severity == .obstacle } }
+    var lines: [String] { (method.map { [$0] } ?? []) + findings.flatMap { [$0.message, "  Fix: " + $0.fix] } }
 }

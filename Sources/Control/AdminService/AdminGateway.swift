@@ -144,7 +144,7 @@ package struct AdminGateway {
             Privilege.operateCluster.check(client) { refusal in
                 if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
             }
-        case .importing, .backup, .upgradeState, .sessions, .activity:
+        case .importing, .backup, .upgradeState, .seriesCheck, .sessions, .activity:
             Privilege.operateCluster.check(client, done: done)
         }
     }

@@ -34,6 +34,10 @@ package struct UpgradePlan: Equatable, Sendable {
         package var record: UpgradeRecord = UpgradeRecord()
         /// The series in which each node's data began.
         package var origins: [Int: ServerSeries] = [:]
+        /// The series that nodes would run after their next start, where that is another.
+        package var installed: [Int: ServerSeries] = [:]
+        /// The series that the operator has named.
+        package var wanted: ServerSeries?
         package var hasBackups: Bool = true, skipsBackup: Bool = false
         package var now: Moment
 
@@ -61,7 +65,9 @@ package struct UpgradePlan: Equatable, Sendable {
     package private(set) var next: [String] = []
     /// Whether a node must be repaired first.
     package private(set) var isBlocked: Bool = false
-    /// Nil unless an older node follows a newer master.
+    /// The series to which the master is still to move, if there is one.
+    package private(set) var target: ServerSeries?
+    /// Nil unless an older node follows a newer master, and while that node is down or behind.
     package private(set) var isWayBackOpen: Bool?
 
     package var needsConfirmation: Bool { steps.contains { $0 != .backUp && $0 != .verify } }
@@ -145,21 +151,28 @@ package struct UpgradePlan: Equatable, Sendable {
                 """
             )
         }
+        standing += facts.installed.sorted { $0.key < $1.key }.map {
+            "Node \($0) has MariaDB \($1) installed, which it runs from its next start on."
+        }
         guard stage == .switched || stage == .unplanned else { return }
-        isWayBackOpen = fallback != nil
+        isWayBackOpen = fallback != nil ? true : hasWayBackClosed ? false : nil
         standing.append(
             fallback.map { "The way back is open: node \($0.id) follows the newer master." }
                 ?? "The way back \(closedReason)."
         )
     }
 
+    /// A node that is down, behind or otherwise unwell can still return.
+    private var hasWayBackClosed: Bool { older.filter(\.votes).allSatisfy { $0.state == .applyFailed } }
+
     private var closedReason: String {
-        guard let node = older.first(where: \.votes) else {
+        let voters: [Member] = older.filter(\.votes)
+        guard let node = voters.first(where: { $0.state != .applyFailed }) ?? voters.first else {
             return "has closed, because no voter has the older series any more"
         }
-        let problem: String = "node \(node.id) \(node.problem ?? "is catching up")"
-        guard node.state == .applyFailed || node.isWorking else { return "is not available while \(problem)" }
-        return "has closed, because \(problem)" + (node.ownProblems.isEmpty ? "" : " (\(node.ownProblems.dropLast()))")
+        let details: String = node.ownProblems.isEmpty ? "" : " (\(node.ownProblems.dropLast()))"
+        let problem: String = "node \(node.id) \(node.problem ?? "is catching up")" + details
+        return hasWayBackClosed ? "has closed, because \(problem)" : "is not available while \(problem)"
     }
 
     private func installation(on node: Member, of series: String) -> [String] {
@@ -176,7 +189,7 @@ package struct UpgradePlan: Equatable, Sendable {
 
     private mutating func planAdvance(_ facts: Facts) throws(Refusal) {
         if stage == .switched {
-            let back: String = fallback == nil ? "" : " ddbnode upgrade revert returns to the older series."
+            let back: String = hasWayBackClosed ? "" : " ddbnode upgrade revert returns to the older series."
             return next = ["When the applications work as they should, run ddbnode upgrade finish." + back]
         }
         if stage == .finished, let node = older.first {
@@ -188,7 +201,7 @@ package struct UpgradePlan: Equatable, Sendable {
         }
         if let node = nodes.first(where: { !$0.isWorking }) { return awaitRepair(of: node) }
         switch stage {
-        case .current: planStart()
+        case .current: try planStart(facts)
         case .mixed: try planMixed(facts)
         default:
             if older.count == 1 { steps = [.verify, .choose(masterSeries), .awaitNewBackup] }
@@ -209,14 +222,29 @@ package struct UpgradePlan: Equatable, Sendable {
         next = [trouble, "Run ddbnode upgrade again when it works."]
     }
 
-    private mutating func planStart() {
-        guard let newest = ServerSeries.tested.last, masterSeries < newest else {
+    /// An upgrade to an untested series begins only if the operator has named or installed it.
+    private mutating func planStart(_ facts: Facts) throws(Refusal) {
+        if let wanted = facts.wanted, wanted < masterSeries {
+            throw Refusal(reason: "the cluster runs MariaDB \(masterSeries), and cannot return to \(wanted)")
+        }
+        let chosen: ServerSeries? = facts.wanted ?? facts.installed.values.filter { $0 > masterSeries }.max()
+        guard let newest = chosen ?? ServerSeries.tested.last, masterSeries < newest else {
             let hasChangedSinceVerification: Bool = record.verifiedSeries != nil && record.verifiedSeries != series
             if hasChangedSinceVerification, nodes.count > 1 { steps = [.verify] }
-            return
+            guard masterSeries < .latest else { return }
+            return standing.append(
+                "MariaDB \(ServerSeries.latest) is newer, but untested; ddbnode upgrade --to \(ServerSeries.latest) leads to it."
+            )
         }
+        aim(at: newest)
         steps = checks
-        next = installation(on: nodes.first { !$0.isMaster } ?? master, of: "a newer MariaDB, such as \(newest)")
+        let name: String = chosen == nil ? "a newer MariaDB, such as \(newest)" : "MariaDB \(newest)"
+        next = installation(on: nodes.first { !$0.isMaster } ?? master, of: name)
+    }
+
+    private mutating func aim(at series: ServerSeries) {
+        target = series
+        if !ServerSeries.tested.contains(series) { standing.append("ddbnode is not tested with MariaDB \(series).") }
     }
 
     private mutating func planMixed(_ facts: Facts) throws(Refusal) {
@@ -235,13 +263,14 @@ package struct UpgradePlan: Equatable, Sendable {
         }
         steps = checks
         guard let wanted = series.values.max() else { return }
+        aim(at: wanted)
         if let node = nodes.first(where: { !$0.isMaster && series[$0.id] != wanted }) {
             return next = installation(on: node, of: "MariaDB \(wanted)")
         }
-        guard let target = cluster.best(of: newer.filter(\.votes)) else {
+        guard let successor = cluster.best(of: newer.filter(\.votes)) else {
             return next = installation(on: master, of: "MariaDB \(wanted)")
         }
-        steps += [.choose(wanted), .switchover(from: master.id, to: target.id), .awaitNewBackup]
+        steps += [.choose(wanted), .switchover(from: master.id, to: successor.id), .awaitNewBackup]
     }
 
     private mutating func planFinish() throws(Refusal) {

@@ -9,6 +9,7 @@ import LocalDatabase
 import MariaDBServer
 import NodeConfig
 import Restore
+import SeriesCheck
 import SystemIO
 import Telemetry
 
@@ -24,6 +25,8 @@ package struct Adoption {
     private let serverProgram: String?
     /// Whether it is a success that the work is done already.
     package var acceptsNoChange: Bool = false
+    /// Whether the files are upgraded although stored programs will fail.
+    package var isForced: Bool = false
 
     private var database: String { data + "/mariadb" }
     private var saved: String { data + "/adopted" }
@@ -83,13 +86,8 @@ package struct Adoption {
         if file != nil { options = OptionFile.keepingCharacterSet(options, of: written ?? installed) }
         let upgrades: Bool = written != installed
         if upgrades {
-            let origin = written.map { "MariaDB \($0)" } ?? "an unknown version"
-            terminal.warn("the files of \(origin) are upgraded to \(installed), which --undo does not reverse")
-            if isatty(STDIN_FILENO) == 1 { try terminal.confirm() }
-        }
-        // The server combines several lines of this option.
-        for name in options.keys where DatabaseOption.plainName(of: name) == "optimizer_switch" {
-            options[name] = oldValues["optimizer_switch"] ?? options[name]
+            if let written { options = OptionFile.keepingBehavior(options, of: written) }
+            try confirmUpgrade(of: datadir, from: written, to: installed, dropped: dropped)
         }
         try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
         let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
@@ -123,6 +121,40 @@ package struct Adoption {
             ],
             json: .object(fields)
         )
+    }
+
+    /// Asks the installed server first, because no older one can use the files afterwards.
+    private func confirmUpgrade(
+        of datadir: String,
+        from written: ServerSeries?,
+        to installed: ServerSeries,
+        dropped: [String]
+    )
+        throws(CommandFailure)
+    {
+        terminal.progress("checking the stored programs")
+        var findings: [ImportFinding] = []
+        do throws(OperationFailure) {
+            findings = try EmptyServer.run(programs, in: nil, copyingProgramsOf: datadir) {
+                server throws(OperationFailure) in
+                try SeriesCheck(from: written ?? installed, to: installed, on: server).findings(
+                    of: StoredProgram.all(in: datadir, tablesIn: EmptyServer.copiesDatabase, on: server)
+                )
+            }
+        } catch {
+            terminal.warn("the triggers, routines and events were not checked: \(error)")
+        }
+        for finding in findings { terminal.warn("\(finding.message) \(finding.fix)") }
+        guard isForced || !findings.contains(where: { $0.severity == .obstacle }) else {
+            throw CommandFailure(
+                "nothing was changed, because these programs would fail; correct them on the old server, or add --force"
+            )
+        }
+        let origin: String = written.map { "MariaDB \($0)" } ?? "an unknown version"
+        terminal.warn("the files of \(origin) are upgraded to \(installed), which --undo does not reverse")
+        guard isatty(STDIN_FILENO) == 1 else { return }
+        terminal.say(dropped)
+        try terminal.confirm()
     }
 
     /// Changes nothing. Returns the installed server's series, and that of the files if it is known.

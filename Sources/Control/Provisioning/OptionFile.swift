@@ -86,6 +86,18 @@ struct OptionFile {
         return options
     }
 
+    /// Adds the defaults of a series before 10.11 that an application can notice. `SeriesRecord` keeps later ones.
+    static func keepingBehavior(_ options: [String: String], of series: ServerSeries) -> [String: String] {
+        var former: [String: String] = [:]
+        if series < ServerSeries(10, 6) { former["max_recursive_iterations"] = "4294967295" }
+        if series < ServerSeries(10, 10) {
+            former["explicit_defaults_for_timestamp"] = "OFF"
+            former["optimizer_prune_level"] = "1"
+        }
+        let chosen: Set<String> = Set(options.keys.map(DatabaseOption.plainName(of:)))
+        return options.merging(former.filter { !chosen.contains($0.key) }) { own, _ in own }
+    }
+
     subscript(name: String) -> String? { lines.last { $0.option.name == name }?.option.value }
 
     /// Returns the line that keeps database files outside the data directory, if there is one.
@@ -142,9 +154,11 @@ struct OptionFile {
                 }
                 // An empty line of these options resets the list.
                 let isAdded: Bool =
-                    DatabaseOption.additiveNames.contains(option) && option != "optimizer_switch" && !value.isEmpty
+                    DatabaseOption.additiveNames.contains(option) && !value.isEmpty
                     && former?.isEmpty == false
                 options[name] = isAdded ? (former ?? "") + (option == "plugin_load_add" ? ";" : ",") + value : value
+                // The server refuses a flag that one value has twice.
+                if FlagSet.variableNames.contains(option) { options[name] = options[name].map { FlagSet($0).text } }
             }
         }
         return (options, dropped)

@@ -34,7 +34,8 @@ package final class BlockingConnection: @unchecked Sendable {
         password: String,
         timeoutSeconds: UInt32,
         usesTLS: Bool,
-        trustedCAs: String? = nil
+        trustedCAs: String? = nil,
+        characterSet: String = "utf8mb4"
     )
         throws(OperationFailure)
     {
@@ -47,7 +48,7 @@ package final class BlockingConnection: @unchecked Sendable {
         }
         // A server could otherwise request any file that the node can read.
         ddb_option_uint(handle, MYSQL_OPT_LOCAL_INFILE, 0)
-        ddb_option_string(handle, MYSQL_SET_CHARSET_NAME, "utf8mb4")
+        ddb_option_string(handle, MYSQL_SET_CHARSET_NAME, characterSet)
         ddb_option_flag(handle, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, trustedCAs == nil ? 0 : 1)
         if let trustedCAs { ddb_option_string(handle, MYSQL_OPT_SSL_CA, trustedCAs) }
         ddb_option_flag(handle, MYSQL_OPT_SSL_ENFORCE, usesTLS ? 1 : 0)

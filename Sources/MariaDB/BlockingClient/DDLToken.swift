@@ -31,13 +31,13 @@ package struct DDLToken: Equatable, Sendable {
     package static func split(_ text: String, depth: Int = 0) -> [DDLToken] { split(Array(text.utf8), depth: depth) }
 
     package static func split(_ bytes: [UInt8], depth: Int = 0) -> [DDLToken] {
-        split(bytes, depth: depth) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
+        split(bytes, depth: depth, hasDoubleQuotes: false) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
     }
 
     /// Splits text that a client has written, whose comments count as blanks. The server stores no marks of executable
     /// comments.
     package static func split(written bytes: [UInt8]) -> [DDLToken] {
-        split(bytes, depth: 0, startOfToken: startAfterComments)
+        split(bytes, depth: 0, hasDoubleQuotes: true, startOfToken: startAfterComments)
     }
 
     private static func startAfterComments(in text: ArraySlice<UInt8>) -> Int? {
@@ -57,14 +57,19 @@ package struct DDLToken: Equatable, Sendable {
         return nil
     }
 
-    private static func split(_ bytes: [UInt8], depth outer: Int, startOfToken: (ArraySlice<UInt8>) -> Int?)
+    private static func split(
+        _ bytes: [UInt8],
+        depth outer: Int,
+        hasDoubleQuotes: Bool,
+        startOfToken: (ArraySlice<UInt8>) -> Int?
+    )
         -> [DDLToken]
     {
         var tokens: [DDLToken] = []
         var depth: Int = outer
         var index: Int = 0
         while let start = startOfToken(bytes[index...]) {
-            let end: Int = endOfPrintedToken(at: start, in: bytes)
+            let end: Int = endOfPrintedToken(at: start, in: bytes, hasDoubleQuotes: hasDoubleQuotes)
             if bytes[start] == UInt8(ascii: ")") { depth -= 1 }
             tokens.append(DDLToken(blanks: Array(bytes[index..<start]), bytes: Array(bytes[start..<end]), depth: depth))
             if bytes[start] == UInt8(ascii: "(") { depth += 1 }

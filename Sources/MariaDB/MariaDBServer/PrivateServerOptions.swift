@@ -63,6 +63,10 @@ package struct ServerSetting: Sendable, Equatable {
         if ["ignore_db_dirs", "performance_schema_instrument"].contains(normalizedName) {
             return value.split(separator: ",").map { "--\(name)=\($0)" }
         }
+        // This flag has had no effect since MariaDB 10.1, whose successors print it until 11.0 refuses it.
+        if normalizedName == "optimizer_switch" {
+            return ["--\(name)=\(FlagSet(value).removing("engine_condition_pushdown").text)"]
+        }
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
         if Self.valuelessOptions.contains(normalizedName) { return isOff ? [] : ["--\(name)"] }
         // With these prefixes, mariadbd treats every value except 0 as true.

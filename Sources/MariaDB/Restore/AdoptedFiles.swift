@@ -149,7 +149,6 @@ package struct AdoptedFiles {
         return count
     }
 
-    /// That event's checksum does not cover the flag of a file that is in use.
     /// Whether no transaction precedes a binlog file. Its second event lists those that do.
     package func beginsWithoutHistory(_ name: String) -> Bool {
         let descriptor: Int32 = open("\(datadir)/\(name)", O_RDONLY | O_CLOEXEC)
@@ -160,6 +159,7 @@ package struct AdoptedFiles {
         return bytes.withUnsafeBytes { EventHeader($0)?.type == .gtidList && (try? GTIDList(event: $0))?.gtids == [] }
     }
 
+    /// That event's checksum does not cover the flag of a file that is in use.
     private static func endOfFormatDescription(in descriptor: Int32) -> Int? {
         (try? FileIO.read(descriptor, from: 4, count: EventHeader.byteCount))?.withUnsafeBytes { EventHeader($0) }.map {
             4 + $0.eventBytes

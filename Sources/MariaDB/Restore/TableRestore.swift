@@ -66,7 +66,7 @@ package struct TableRestore: Sendable {
 
     /// The job may have waited through a switchover. A later one ends the connection.
     private static func requireMaster(_ live: BlockingConnection) throws(OperationFailure) {
-        guard try live.textValue("SELECT @@GLOBAL.read_only") == "0" else {
+        guard try live.textValue("SELECT \(ServerSQL.isWritable)") == "1" else {
             throw OperationFailure("this node is no longer master; run it again")
         }
     }

@@ -12,8 +12,12 @@ package struct Feature: RawRepresentable, Hashable, Codable, Sendable {
     package static let lockClaims: Feature = Feature(rawValue: "lock-claims")
     /// The node or gateway sends alarms to the cluster's webhook. A gateway also says when it stops.
     package static let alarms: Feature = Feature(rawValue: "alarms")
+    /// The node answers `AdminRequest.seriesCheck`.
+    package static let seriesCheck: Feature = Feature(rawValue: "series-check")
     /// The features of this release.
-    package static let all: [Feature] = [controlMessages, orderedConfiguration, switchoverPatience, lockClaims, alarms]
+    package static let all: [Feature] = [
+        controlMessages, orderedConfiguration, switchoverPatience, lockClaims, alarms, seriesCheck,
+    ]
 
     package let rawValue: String
 

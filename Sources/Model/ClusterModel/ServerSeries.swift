@@ -9,6 +9,15 @@ package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvert
         fileprivate let since: ServerSeries
     }
 
+    /// What later series have added or removed. It stands in for a server that is not installed yet.
+    package struct Additions: Sendable {
+        package var reservedWords: Set<String> = []
+        package var functions: Set<String> = []
+        package var removedVariables: Set<String> = []
+    }
+
+    /// The latest series with long-term support, whether or not it is tested.
+    package static let latest: ServerSeries = ServerSeries(12, 3)
     /// The series that the test suite runs on.
     package static let tested: [ServerSeries] = [ServerSeries(10, 11), ServerSeries(11, 8)]
 
@@ -47,6 +56,30 @@ package struct ServerSeries: Hashable, Comparable, Sendable, CustomStringConvert
 
     /// MariaDB 11.5 has moved the end of a current row's period from 2038 to 2106.
     package var hasLateEndOfTime: Bool { self >= ServerSeries(11, 5) }
+
+    /// They are known only between the tested series, for which a test compares them with the servers.
+    package func additions(since former: ServerSeries) -> Additions {
+        guard former < ServerSeries(11, 8), self >= ServerSeries(11, 8) else { return Additions() }
+        func words(_ text: String) -> Set<String> { Set(text.split(separator: " ").map(String.init)) }
+        return Additions(
+            reservedWords: words("sql_after_gtids sql_before_gtids vector"),
+            functions: words(
+                """
+                format_bytes format_pico_time json_array_intersect json_key_value json_object_filter_keys \
+                json_object_to_array json_schema_valid kdf uuid_v4 uuid_v7 vec_distance vec_distance_cosine \
+                vec_distance_euclidean vec_fromtext vec_totext
+                """
+            ),
+            removedVariables: words(
+                """
+                date_format datetime_format debug_no_thread_alarm innodb_change_buffer_max_size innodb_change_buffering \
+                innodb_defragment innodb_defragment_fill_factor innodb_defragment_fill_factor_n_recs \
+                innodb_defragment_frequency innodb_defragment_n_pages innodb_defragment_stats_accuracy max_tmp_tables \
+                old_alter_table time_format wsrep_causal_reads wsrep_load_data_splitting
+                """
+            )
+        )
+    }
 
     /// Returns the defaults that a server of this series must set back for data that began in another.
     package func changedDefaults(since origin: ServerSeries) -> [ChangedDefault] {

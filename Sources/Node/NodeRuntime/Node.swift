@@ -175,6 +175,7 @@ import TableChecksums
         self.process = process
         monitor.startMonitoring()
         alarms.start()
+        reporter.programs.start()
         configuration.reportStart()
         roleController.start()
         scheduleFastTick()

@@ -45,6 +45,7 @@ import Telemetry
     private let gateways: GatewayService
     private let gatewayWatch: GatewayWatch
     private let context: NodeContext
+    let programs: ProgramWatch
     private static let slowFailoverMs: Int = 5000
 
     private let seriesHandover: OlderSeriesHandover
@@ -70,6 +71,7 @@ import Telemetry
         self.gateways = gateways
         self.gatewayWatch = gatewayWatch
         context = node.context
+        programs = ProgramWatch(node.context)
     }
 
     private var settings: NodeSettings { context.settings }
@@ -271,7 +273,7 @@ import Telemetry
             "This node is master and votes, although its failover.votes is false: run ddbnode switchover, or let it vote."
         let rest: [HealthProblem] = HealthProblem.list([
             (.firstStart, isFirstStartPending ? "The first-start scripts have not finished." : nil),
-            (.diskLow, diskWarning),
+            (.diskLow, diskWarning), (.programs, programs.healthProblem),
             (.failoverPaused, isFailoverPaused ? "Automatic failover is paused: run .resume." : nil),
             (.nodeSettings, roles.isMaster && !settings.failover.votes ? unwantedVote : nil),
         ])

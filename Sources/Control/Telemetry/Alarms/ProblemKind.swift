@@ -37,6 +37,7 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
     case dataAtRisk = "data-at-risk"
     case databaseSettings = "database-settings"
     case nodeSettings = "node-settings"
+    case programs
     case logFile = "log-file"
     case delivery
     /// A node of another release has reported the problem.
@@ -56,7 +57,7 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
         case .nodeUnreachable, .nodeDisconnected, .diskFailed, .databaseDown, .replicationStopped, .snapshot, .lag:
             .condition
         case .diskLow, .certificate, .credentials, .resources, .hungLoop, .nodeCopy, .logLost, .writesCutOff,
-            .dataAtRisk, .databaseSettings, .nodeSettings, .logFile, .delivery, .other:
+            .dataAtRisk, .databaseSettings, .nodeSettings, .programs, .logFile, .delivery, .other:
             .member
         }
     }
@@ -71,7 +72,7 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
             .critical
         case .failoverPaused, .backup, .importFailed, .firstStart, .blocking, .series, .nodeUnreachable,
             .nodeDisconnected, .diskFailed, .databaseDown, .replicationStopped, .snapshot, .lag, .diskLow, .certificate,
-            .credentials, .nodeCopy, .logLost, .databaseSettings, .nodeSettings, .logFile, .delivery, .other:
+            .credentials, .nodeCopy, .logLost, .databaseSettings, .nodeSettings, .programs, .logFile, .delivery, .other:
             .warning
         }
     }
@@ -99,7 +100,7 @@ package enum ProblemKind: String, CaseIterable, Codable, Sendable {
         case .resources, .hungLoop, .nodeCopy, .logLost, .dataAtRisk, .databaseSettings, .nodeSettings, .other:
             "Run ddbnode doctor, and read the log of that process."
         case .failoverPaused, .series, .gatewayMissing, .noGateway, .diskLow, .certificate, .credentials,
-            .writesCutOff, .delivery:
+            .writesCutOff, .programs, .delivery:
             ""
         }
     }

@@ -80,11 +80,11 @@ struct Catalog: Sendable {
 
     private static func facts(of table: TableDefinition, _ isFromMySQL: Bool) -> [String: Fact] {
         func fact(_ tokens: [DDLToken]) -> Fact {
-            Fact(
-                tokens.text,
-                key: isFromMySQL
-                    ? MySQLSpelling.key(ofTablePart: tokens) : Array(tokens.map(\.bytes).joined(separator: [0x20]))
-            )
+            let key: [UInt8] =
+                isFromMySQL
+                ? MySQLSpelling.key(ofTablePart: tokens)
+                : Array(Conversion.withPresentNames(tokens).map(\.bytes).joined(separator: [0x20]))
+            return Fact(tokens.text, key: key)
         }
         var options: [DDLToken] = table.options
         // Writes change the counter, so `Counters` compares it.
@@ -138,9 +138,11 @@ struct Catalog: Sendable {
                         maxReplacements: 1
                     )
                 }
+            let tokens: [DDLToken] = DDLToken.split(sql.bytes)
             let key: [UInt8] =
                 isFromMySQL
-                ? MySQLSpelling.key(ofProgram: DDLToken.split(sql.bytes), isView: definition.kind == .view) : sql.bytes
+                ? MySQLSpelling.key(ofProgram: tokens, isView: definition.kind == .view)
+                : Conversion.withPresentNames(tokens).bytes
             facts["definition"] = Fact(String(decoding: sql.bytes, as: UTF8.self), key: key)
         }
         return Dictionary(uniqueKeysWithValues: facts.map { ("\(definition.kind.word):\($0)", $1) })

@@ -88,6 +88,17 @@ struct Conversion: Sendable {
         Self.renameCollations(in: &tokens)
     }
 
+    /// Replaces the former name of utf8mb3 wherever a server prints it, for a comparison.
+    static func withPresentNames(_ printed: [DDLToken]) -> [DDLToken] {
+        var tokens: [DDLToken] = printed
+        renameCollations(in: &tokens)
+        for index in tokens.indices.dropFirst() {
+            if tokens[index].word == "_utf8" { tokens[index].bytes = Array("_utf8mb3".utf8) }
+            if tokens[index].word == "utf8", tokens[index - 1].word == "using" { tokens[index].bytes += "mb3".utf8 }
+        }
+        return tokens
+    }
+
     private static func renameCollations(in tokens: inout [DDLToken]) {
         for index in tokens.indices.dropFirst()
         where tokens[index].bytes.starts(with: "utf8".utf8)

@@ -13,6 +13,7 @@ struct SourceSettings {
         "group_concat_max_len", "explicit_defaults_for_timestamp", "innodb_lock_wait_timeout", "lock_wait_timeout",
         "max_sp_recursion_depth", "max_heap_table_size", "tmp_table_size", "sort_buffer_size", "join_buffer_size",
         "long_query_time", "innodb_snapshot_isolation", "character_set_collations", "histogram_type",
+        "max_recursive_iterations", "optimizer_switch",
     ]
     /// A node has its own limits in place of these variables.
     static let nodeLimits: [String: String] = [
@@ -39,31 +40,42 @@ struct SourceSettings {
         "sync_", "relay_", "slave_", "replicate_", "rpl_", "gtid_", "wsrep_", "ssl_", "tls_", "performance_schema",
         "event_scheduler", "ft_", "read_only", "feedback",
     ]
+    /// The server has no variable for this option, so a new session shows it.
+    static let handshakeOption: String = "character_set_client_handshake"
     private static let effectTimeoutMs: UInt64 = 5000
 
     private(set) var values: [String: String]
     private let cluster: TargetCluster
     private let target: BlockingConnection
-    private var names: Set<String> = Set(copiedVariables + comparedVariables + ["max_allowed_packet"])
+    private var names: Set<String> = Set(copiedVariables + comparedVariables + ["max_allowed_packet", handshakeOption])
 
-    init(_ source: BlockingConnection, _ cluster: TargetCluster) throws(OperationFailure) {
+    /// - Parameter source: a connection to `server`.
+    init(_ server: ImportSource, _ source: BlockingConnection, _ cluster: TargetCluster) throws(OperationFailure) {
         self.cluster = cluster
         target = try cluster.connect(nil)
         values = try source.variables()
         values["tx_isolation"] = values["tx_isolation"] ?? values["transaction_isolation"]
-        for name in ["character_set_server", "collation_server"] {
+        for name in values.keys where name.hasPrefix("character_set_") || name.hasPrefix("collation_") {
             values[name] = values[name].map(Conversion.collation)
         }
+        values[Self.handshakeOption] = try server.takesClientsCharacterSet() ? "ON" : "OFF"
         if values["time_zone"] == "SYSTEM" { names.insert("system_time_zone") }
         // A source without these variables behaves as their former values say.
         let origin: ServerSeries? = source.isMariaDB ? ServerSeries(version: source.version) : ServerSeries.tested.first
-        for kept in origin.flatMap({ ServerSeries(version: target.version)?.changedDefaults(since: $0) }) ?? []
-        where values[kept.variable] == nil {
+        let own: ServerSeries? = ServerSeries(version: target.version)
+        let keptDefaults: [ServerSeries.ChangedDefault] = origin.flatMap { own?.changedDefaults(since: $0) } ?? []
+        for kept in keptDefaults where values[kept.variable] == nil {
             if source.isMariaDB || kept.variable == "innodb_snapshot_isolation" {
                 values[kept.variable] = kept.formerValue
             }
         }
-        guard source.isMariaDB else { return }
+        // MySQL's flags have other meanings.
+        guard source.isMariaDB else { values["optimizer_switch"] = nil; return }
+        let printed: [String: String] = try target.variables()
+        for name in FlagSet.variableNames {
+            let kept: String = keptDefaults.first { $0.variable == name }?.formerValue ?? ""
+            values[name] = values[name].map { FlagSet(kept + "," + $0).limited(toFlagsOf: printed[name] ?? "").text }
+        }
         names.formUnion(["innodb_autoinc_lock_mode", "completion_type"])
         let ofSessions: String = Self.chosenVariablesSQL + " AND VARIABLE_SCOPE = 'SESSION'"
         let globals: [String] = try source.textColumn(Self.chosenVariablesSQL).filter {
@@ -90,6 +102,7 @@ struct SourceSettings {
             ours[name] = globals[name]
         }
         for name in ["wait_timeout", "interactive_timeout"] { ours[name] = "28800" }
+        ours[Self.handshakeOption] = "ON"
         return ours.filter { name, value in
             guard names.contains(name), let wanted = values[name] else { return false }
             if name == "max_allowed_packet" {
@@ -97,8 +110,18 @@ struct SourceSettings {
                 let ownBytes: Int = Int(value) ?? 0
                 return wantedBytes > ownBytes
             }
+            if FlagSet.variableNames.contains(name) {
+                return !Set(wanted.split(separator: ",")).isSubset(of: value.split(separator: ","))
+            }
             return Set(wanted.split(separator: ",")) != Set(value.split(separator: ","))
         }
+    }
+
+    /// Whether the source's value of this setting overrides the character set that a client has chosen.
+    func forcesCharacterSet(_ name: String) -> Bool {
+        name == Self.handshakeOption
+            || name == "init_connect"
+                && values[name]?.lowercased().contains(/names|char(acter)?[ _]?set|collat/) == true
     }
 
     /// The name includes the source's value, so that the check's warning about one value does not cover another.

@@ -1,8 +1,8 @@
 import AdminAPI
 import BlockingClient
-import ByteCoding
 import ClusterModel
 import SchemaCatalog
+import SeriesCheck
 import SystemIO
 
 /// The part of a check that concerns tables and programs.
@@ -47,7 +47,10 @@ struct SchemaCheck {
         )
         let tables: [Table] = Table.all(among: described)
         check(tables)
-        if mayRead { try checkDefinitions(tables) }
+        if mayRead {
+            try checkDefinitions(tables)
+            try checkProgramsOfOlderSeries()
+        }
         checkCollations(described)
         if source.isMariaDB {
             try checkCascades(into: tables.filter { !$0.period.isEmpty })
@@ -194,7 +197,7 @@ struct SchemaCheck {
     private func checkDefinitions(_ tables: [Table]) throws(OperationFailure) {
         let conversion: Conversion = try Conversion(from: source)
         let engines: [QualifiedName: String] = Dictionary(tables.map { ($0.qualifiedName, $0.engine) }) { $1 }
-        // A server accepts what an earlier series of it has printed.
+        // A server accepts the tables and views that an earlier series of it has printed.
         let isForeign: Bool = !source.isMariaDB || source.versionNumber / 100 > target.versionNumber / 100
         try Definition.prepare(source)
         // Without a default database, the server would not parse a program as far as its body.
@@ -230,6 +233,14 @@ struct SchemaCheck {
             try checkCreation(of: definition)
             if isForeign, definition.kind.isProgram { try checkCalls(in: definition) }
         }
+    }
+
+    private func checkProgramsOfOlderSeries() throws(OperationFailure) {
+        guard source.isMariaDB, let former = ServerSeries(version: source.version),
+            let own = ServerSeries(version: target.version), former < own
+        else { return }
+        let check: SeriesCheck = SeriesCheck(from: former, to: own, on: target)
+        for finding in try check.findings(of: StoredProgram.all(on: source)) { findings.add(finding) }
     }
 
     private func checkView(_ view: Definition) throws(OperationFailure) {
@@ -348,20 +359,5 @@ struct SchemaCheck {
         guard let (severity, problem, fix) = problems[error.number] else { return false }
         findings.add(severity, "conversion", "The \(table.label) \(problem), which InnoDB refuses.", fix)
         return true
-    }
-}
-
-extension BlockingConnection {
-    /// Parses a statement without running it. Errors about missing objects do not count.
-    func syntaxError(in sql: [UInt8]) throws(OperationFailure) -> OperationFailure? {
-        // These are a syntax error, and an unknown parser, collation, data type or privilege.
-        let numbers: Set<UInt32> = [1064, 1128, 1273, 4161, 1144]
-        do throws(OperationFailure) {
-            try run("SET @probe = CONVERT(x'\(Hex.encode(sql))' USING utf8mb4)", "PREPARE probe FROM @probe")
-        } catch {
-            if error.isTransient { throw error }
-            return numbers.contains(error.number) ? error : nil
-        }
-        return nil
     }
 }

@@ -34,7 +34,7 @@ struct SourceCheck {
                 )
             }
         }
-        try checkSettings(cluster)
+        try checkSettings(of: server, cluster)
         try checkTarget()
     }
 
@@ -249,8 +249,8 @@ struct SourceCheck {
         }
     }
 
-    private func checkSettings(_ cluster: TargetCluster) throws(OperationFailure) {
-        let settings: SourceSettings = try SourceSettings(source, cluster)
+    private func checkSettings(of server: ImportSource, _ cluster: TargetCluster) throws(OperationFailure) {
+        let settings: SourceSettings = try SourceSettings(server, source, cluster)
         let existing: [String] = try ImportedObjects.existing(on: target)
         for (name, ours) in try settings.differing().sorted(by: <) {
             let option: String = "Set \"\(name)\": \"\(settings.values[name] ?? "")\" in database.options on all nodes"
@@ -268,12 +268,21 @@ struct SourceCheck {
             if name == "system_time_zone" { fix = "Give the nodes' machines the source's time zone." }
             let isObstacle: Bool = name == "lower_case_table_names"
             let difference: ImportDifference = settings.difference(name, ours)
+            // The operator must accept this difference, because it would garble text without any error.
+            let garblesText: Bool = settings.forcesCharacterSet(name)
+            if garblesText {
+                fix = """
+                    The source overrides the character set that a client announces, and the cluster cannot, so it may \
+                    store accents garbled. Give each application that character set in its own settings, and then add \
+                    --accept \(name) to the cutover.
+                    """
+            }
             findings.add(
                 isObstacle ? .obstacle : .warning,
                 "setting",
                 "The source's \(name) is \(difference.source), and the cluster's is \(difference.cluster).",
                 isObstacle ? option + " of a new cluster." : fix,
-                naming: difference.name
+                naming: garblesText ? nil : difference.name
             )
         }
     }

@@ -24,8 +24,15 @@ extension ImportSource {
         return connection
     }
 
+    /// Whether a new session gets the character set that its client announces. No server's default is this one.
+    func takesClientsCharacterSet() throws(OperationFailure) -> Bool {
+        try logIn(timeoutSeconds: 60, characterSet: "ascii").textValue("SELECT @@character_set_client") == "ascii"
+    }
+
     /// Uses TLS if the server offers it, and insists on it if there are trusted CAs.
-    private func logIn(timeoutSeconds: UInt32) throws(OperationFailure) -> BlockingConnection {
+    private func logIn(timeoutSeconds: UInt32, characterSet: String = "utf8mb4") throws(OperationFailure)
+        -> BlockingConnection
+    {
         func open(usesTLS: Bool, trusting file: String? = nil) throws(OperationFailure) -> BlockingConnection {
             try BlockingConnection(
                 .tcp(host: address.host, port: address.port),
@@ -34,7 +41,8 @@ extension ImportSource {
                 password: password,
                 timeoutSeconds: timeoutSeconds,
                 usesTLS: usesTLS,
-                trustedCAs: file
+                trustedCAs: file,
+                characterSet: characterSet
             )
         }
         guard !trustedCAs.isEmpty else {

@@ -35,7 +35,7 @@ struct InitialCopy {
             progress
         ).run(replacing: [])
         progress.describe("copying the settings")
-        var notes: [String] = try SourceSettings(source, cluster).copy(record) + copy.notes
+        var notes: [String] = try SourceSettings(server, source, cluster).copy(record) + copy.notes
         notes += try SourceCheck.leftOut(from: source, to: record.connection).map {
             "The import has left out \($0.things), because \($0.reason)."
         }

@@ -88,7 +88,7 @@ final class Comparison {
         try update(isFinal: isFinal)
         try compareAccounts()
         progress.describe("comparing the settings")
-        let settings: SourceSettings = try SourceSettings(source, cluster)
+        let settings: SourceSettings = try SourceSettings(server, source, cluster)
         // The binlog does not have SET GLOBAL.
         let notes: [String] = try settings.copy(record)
         if !notes.isEmpty {

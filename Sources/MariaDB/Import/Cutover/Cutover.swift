@@ -96,7 +96,7 @@ struct Cutover {
     private func awaitReadOnly(_ source: BlockingConnection) throws(OperationFailure) {
         progress.describe("waiting for you to make the source read-only")
         let deadline: ContinuousClock.Instant = .now + Self.operatorWait
-        while try source.textValue("SELECT @@GLOBAL.read_only") == "0" {
+        while try source.textValue("SELECT \(ServerSQL.isWritable)") == "1" {
             try progress.checkInterruption()
             guard .now < deadline else { throw OperationFailure("the source did not become read-only in 15 minutes") }
             if let follower {

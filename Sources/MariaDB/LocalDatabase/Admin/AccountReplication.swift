@@ -108,11 +108,11 @@ package final class AccountReplication {
             }
             return "SELECT \(fields.joined(separator: ", ")) FROM \(table.name) WHERE \(condition(in: table))"
         }
-        connection.queryInOrder([lock, "SELECT @@GLOBAL.read_only + 0"] + reads) { [self] result in
+        connection.queryInOrder([lock, "SELECT \(ServerSQL.isWritable)"] + reads) { [self] result in
             do throws(DatabaseError) {
                 // The result of the lock has no rows.
                 var found: ArraySlice<[[String?]]> = try result.get().dropFirst()
-                let isWritable: Bool = found.popFirst()?.firstColumn == ["0"]
+                let isWritable: Bool = found.popFirst()?.firstColumn == ["1"]
                 guard isWritable else { throw Self.notMasterError }
                 log(rows: found.map { $0.map(Literals.init) }, done: finish)
             } catch {
@@ -134,7 +134,7 @@ package final class AccountReplication {
             } catch {
                 return done(.failure(error))
             }
-            let flush: String = "BEGIN NOT ATOMIC IF NOT @@GLOBAL.read_only THEN FLUSH PRIVILEGES; END IF; END"
+            let flush: String = "BEGIN NOT ATOMIC IF \(ServerSQL.isWritable) THEN FLUSH PRIVILEGES; END IF; END"
             connection.runInOrder(writes + ["UNLOCK TABLES", flush], done: done)
         }
     }

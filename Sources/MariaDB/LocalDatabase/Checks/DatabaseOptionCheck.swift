@@ -53,6 +53,12 @@ package enum DatabaseOptionCheck: Sendable {
         if doubts.isEmpty, let wanted = option.number, abs(wanted - bytes) > 1e-6 {
             doubts.append("mariadbd would use \(effective) for \(option.name)")
         }
+        let isDuration: Bool = option.name.contains(
+            /(^|_)(timeout|time|lifetime|seconds|days|interval|delay|usec|ms)(_|$)/
+        )
+        if isDuration, option.value.last?.isLetter == true {
+            doubts.append("a suffix is a factor of 1024 or more, so mariadbd would use \(effective) for \(option.name)")
+        }
         let shared: Double = Self.sharedBuffers.compactMap { values[$0].flatMap(Double.init) }.reduce(0, +)
         let needed: Double =
             Self.sharedBuffers.contains(option.name) ? shared : option.name.hasSuffix("buffer_size") ? bytes : 0

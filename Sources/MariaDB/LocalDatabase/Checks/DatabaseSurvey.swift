@@ -56,8 +56,8 @@ package struct DatabaseSurvey: Sendable {
         PLUGIN_LIBRARY IS NOT NULL
         """,
         """
-        SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_MANIPULATION = \
-        'UPDATE'
+        SELECT EVENT_OBJECT_SCHEMA, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE \
+        \(ServerSQL.triggerFires(on: "UPDATE"))
         """,
     ]
     /// The accounts of the users that have a local one with which a client can log in.

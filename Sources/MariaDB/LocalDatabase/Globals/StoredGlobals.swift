@@ -123,9 +123,12 @@ package struct StoredGlobals: Equatable {
             removed.isEmpty
             ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
         let values = removed.map { ($0, atStart[$0]?.value) } + changed.map { ($0.name, $0.value) }
-        return values.compactMap { name, value in
-            // Another version of MariaDB may lack the variable.
+        return values.compactMap { name, stored in
+            // Another version of MariaDB may lack the variable, or some of its flags.
             guard name != Self.schedulerVariable, let variable = atStart[name] else { return nil }
+            let value: String? =
+                FlagSet.variableNames.contains(name)
+                ? stored.map { FlagSet($0).limited(toFlagsOf: variable.value ?? "").text } : stored
             // The server lists NULL as an empty text.
             let literal =
                 value.flatMap { name == "character_set_results" && $0.isEmpty ? nil : $0 }.map {

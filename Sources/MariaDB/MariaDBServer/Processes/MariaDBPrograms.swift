@@ -1,4 +1,5 @@
 package import ClusterModel
+import Glibc
 import SystemIO
 
 /// Finds MariaDB's programs.
@@ -35,6 +36,13 @@ package struct MariaDBPrograms: Sendable {
         let output: ProcessCommand.Output = ProcessCommand(program, ["--no-defaults", "--version"]).run()
         return output.code == 0
             ? output.text.split(separator: " ").first { $0.contains("-MariaDB") }.map(String.init) : nil
+    }
+
+    /// A text that changes when the server's file is replaced. It is nil if there is none.
+    package func serverFileIdentity() -> String? {
+        var status: stat = stat()
+        guard let program = try? server(), stat(program, &status) == 0 else { return nil }
+        return "\(status.st_dev) \(status.st_ino) \(status.st_ctim.tv_sec)"
     }
 
     package func series() -> ServerSeries? { serverVersion().flatMap { ServerSeries(version: $0) } }

@@ -170,13 +170,16 @@ import Telemetry
         switch request {
         case .features: done(.success(.control(.features(Feature.all))))
         case .upgradeState:
-            done(
-                .success(
-                    .control(
-                        .upgradeState(record: context.upgradeRecord, origin: context.database.server?.files?.origin)
-                    )
-                )
+            let state: AdminReply = .upgradeState(
+                record: context.upgradeRecord,
+                origin: context.database.server?.files?.origin,
+                installed: reporter.programs.otherSeries
             )
+            done(.success(.control(state)))
+        case .seriesCheck(let former, let target):
+            try NodeSeriesCheck(context, from: former, to: target).run(on: context.loop) {
+                done($0.map { .control(.findings($0)) })
+            }
         case .sessions:
             node.monitor.activity.sessionsFetcher.get { done(.success(.control(.sessions($0.rows, gaps: $0.gaps)))) }
         case .activity(let since, let until):

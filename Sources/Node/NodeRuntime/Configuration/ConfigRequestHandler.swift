@@ -75,7 +75,7 @@ import Telemetry
                 } else if let name = ClusterKeys.option(in: key), value != nil,
                     !SessionVariables.kinds(affectedBy: name).isEmpty
                 {
-                    "\(key): \(ClusterKeys.mustNeverDifferMessage)"
+                    "\(key) decides what DDL does, so all nodes must change it at one position: run SET GLOBAL \(name) = …"
                 } else {
                     ClusterKeys.refusal(of: key, value: value)
                 }

@@ -116,8 +116,8 @@ struct InsertIDCheck {
         let incrementSQL: String = """
             SELECT @@GLOBAL.auto_increment_increment FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM \
             information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND \
-            EVENT_MANIPULATION = 'INSERT') AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' AND name \
-            IN (\(functions.joined(separator: ", "))))
+            \(ServerSQL.triggerFires(on: "INSERT"))) AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE \
+            type <> 'PROCEDURE' AND name IN (\(functions.joined(separator: ", "))))
             """
         let statements: [String] = (description.statements + [incrementSQL]).map {
             "SET STATEMENT max_statement_time=2 FOR " + $0

@@ -44,16 +44,17 @@ extension StatementParser {
         localVariableNames.removeLast(localVariableNames.count - declaredBefore)
     }
 
-    /// Parses name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES}
-    /// name] body.
+    /// Parses name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} [OR …] ON table FOR EACH ROW
+    /// [{FOLLOWS | PRECEDES} name] body.
     mutating func parseTrigger() throws(ClassificationError.Reason) {
         try advance()
         try acceptExistenceClause()
         try parseQualifiedName()
-        guard try accept(anyOf: .before, .after), try accept(anyOf: .insert, .update, .delete) else {
-            throw .unexpectedWord
-        }
-        if try accept(.of) { repeat { _ = try parseName() } while try accept(",") }
+        guard try accept(anyOf: .before, .after) else { throw .unexpectedWord }
+        repeat {
+            guard try accept(anyOf: .insert, .update, .delete) else { throw .unexpectedWord }
+            if try accept(.of) { repeat { _ = try parseName() } while try accept(",") }
+        } while try accept(.or)
         try expect(.on)
         try parseQualifiedName()
         try expect(.for)

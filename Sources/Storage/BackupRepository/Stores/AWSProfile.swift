@@ -55,7 +55,10 @@ struct AWSProfile: Equatable, Sendable {
                 setting.1.count <= groupIndent
             {
                 groupIndent = setting.3.isEmpty ? setting.1.count : .max
-                if !setting.3.isEmpty { values[setting.2.lowercased()] = String(setting.3) }
+                // No key, region or address has a quote, and some of Amazon's own tools remove them.
+                let value: Substring =
+                    setting.3.wholeMatch(of: /"(.*)"/)?.1 ?? setting.3.wholeMatch(of: /'(.*)'/)?.1 ?? setting.3
+                if !value.isEmpty { values[setting.2.lowercased()] = String(value) }
             }
         }
         return values
