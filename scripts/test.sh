@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 
-default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top alarms'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top alarms readers:short'
 # The unit and component suites that try thousands of generated inputs, or start many servers.
 exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
 exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
@@ -32,7 +32,8 @@ The default tiers run every feature end to end at least once:
   backup      backups to a directory and to MinIO, under faults, and restores; backup:PART runs one part
   migration   imports from MariaDB, Galera and MySQL, also under kills, and adoptions; migration:PART runs one part
   upgrade     the data directories of released commits, and a rolling upgrade under writes; upgrade:latest takes only the latest release
-  activity    ddbnode top through five incidents, and an ALTER behind open transactions; activity:PART runs one part
+  readers     a stock replica and a library read the binlog at a gateway through 30 changes of master; readers:short makes five
+  activity    ddbnode top through five incidents and with the statements of ORMs, and an ALTER behind open transactions; activity:PART runs one part
   series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form,
               and rig:package two of its scenarios without the optimizer; needs root
@@ -243,7 +244,7 @@ part() {
         rig:short) say "== $1"; scripts/test/rig.sh ;;
         rig:package) say "== $1"; scripts/test/rig.sh --unoptimized sandbox replay ;;
         generated | generated:*) report "$1" 6 ;;
-        options | alarms) report "$1" 1 ;;
+        options | alarms | readers | readers:short) report "$1" 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
         build-tests) build_tests ;;
         *) "$1" ;;
@@ -296,7 +297,7 @@ in_memory() {
 
 cd "$root"
 default="lint unit component smoke $default_parts"
-all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity alarms rig suite drivers capture benchmark options 11.8 release'
+all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity alarms readers rig suite drivers capture benchmark options 11.8 release'
 all+=' deployment watching fuzz'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server= pattern= long_suites= may_skip=yes
@@ -315,7 +316,7 @@ while [ $# -gt 0 ]; do
             find Tests/Cluster -name '*.swift' -exec sed -sn '/^extension LongTier {/,/^}/p' {} + | grep -F "struct ${1#*:} " >/dev/null ||
                 misused "no suite ${1#*:} extends LongTier"
             tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
-        backup:?* | migration:?* | generated:?* | series:?* | activity:?* | upgrade:latest | rig:short | rig:package) tiers+=" $1" ;;
+        backup:?* | migration:?* | generated:?* | series:?* | activity:?* | upgrade:latest | readers:short | rig:short | rig:package) tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift

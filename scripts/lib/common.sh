@@ -35,6 +35,13 @@ unpack_packages() {
         fail "these packages can't be fetched: ${*:2}"
 }
 
+# usage: need_python NAME MODULE...   Installs these modules in .build/NAME-python.
+need_python() {
+    local directory=$root/.build/$1-python
+    [ -x "$directory/bin/pip" ] || python3 -m venv "$directory"
+    "$directory/bin/pip" -q --disable-pip-version-check install "${@:2}" || fail "pip can't install ${*:2}"
+}
+
 need_swift() { command -v swift >/dev/null || fail "swift is not in PATH; install Swift 6.2 or later from swift.org"; }
 
 # The release binary, built when a source is newer.

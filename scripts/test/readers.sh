@@ -14,8 +14,6 @@ case ${1:-} in
 esac
 packages+=(python3 python3-venv)
 need_binary >&2
-python=$root/.build/readers-python
-[ -x "$python/bin/pip" ] || python3 -m venv "$python"
-"$python/bin/pip" -q --disable-pip-version-check install 'mysql-replication==1.0.*' || fail "python-mysql-replication can't be installed"
+need_python readers 'mysql-replication==1.0.*'
 export PYTHONPATH=$root/Tests/Support
-exec "$python/bin/python" -B "$root/Tests/EndToEnd/Readers/readers.py" "${changes[@]}"
+exec "$root/.build/readers-python/bin/python" -B "$root/Tests/EndToEnd/Readers/readers.py" "${changes[@]}"

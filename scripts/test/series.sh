@@ -10,6 +10,7 @@ usage: scripts/test/series.sh [part ...]
 
   defaults   a node's variables before and after an upgrade
   files      the upgrade of one node's files, also after a kill; newer files; a newer node that joins
+  check      the programs that ddbnode upgrade names, for every word of the newer server, against those that really break
   cycle      ddbnode upgrade, a revert, kills of the master and restores, under writers behind a gateway
   schemas    generated schemas and workloads between the series, in both directions; \$SEED selects others
 
@@ -20,7 +21,7 @@ TEXT
 for word in "$@"; do
     case $word in
         -h | --help) usage; exit 0 ;;
-        defaults | files | cycle | schemas) ;;
+        defaults | files | check | cycle | schemas) ;;
         *) usage >&2; exit 2 ;;
     esac
 done

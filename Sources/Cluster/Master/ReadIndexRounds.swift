@@ -30,7 +30,7 @@ package import NodeCore
     /// Returns the position acknowledged so far.
     package var acknowledgedPosition: @LoopActor () -> Position = { .start }
     /// Returns the newest heartbeat that a majority, including this node, has responded to.
-    package var newestConfirmedRound: @LoopActor () -> UInt64 = { .max }
+    package var newestConfirmedRound: @LoopActor () -> UInt64 = { 0 }
 
     package init(_ loop: EventLoop, _ scope: RoleScope, timeoutMs: @escaping @LoopActor () -> Int) {
         self.loop = loop

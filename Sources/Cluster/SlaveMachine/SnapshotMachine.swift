@@ -43,7 +43,7 @@ package struct SnapshotMachine: Sendable {
         case fetching(Purpose, donor: NodeStatus, laterDonors: [NodeStatus], floor: Position)
         case pausing(Purpose, failure: String, untilMs: Int)
         /// The new files are being installed, or the database is starting on them.
-        case replacing(Purpose, Position, replacesDivergedData: Bool)
+        case replacing(Purpose, Position, repaired: Divergence?)
         case stopped
     }
 
@@ -86,7 +86,7 @@ package struct SnapshotMachine: Sendable {
         case abandoned(String)
     }
 
-    private struct Divergence {
+    package struct Divergence: Equatable, Sendable {
         let reason: String
         /// Whether only the database is in doubt, so that the node can go on acknowledging.
         let hasValidLog: Bool
@@ -98,7 +98,8 @@ package struct SnapshotMachine: Sendable {
     package private(set) var phase: Phase = .idle
     /// The reason why the last snapshot has failed, or why none can be taken.
     package private(set) var failureReason: String?
-    /// It is set from when the database has diverged from the cluster's log until a snapshot is installed.
+    /// It is set from when the database has diverged from the cluster's log until a snapshot is being installed, and
+    /// again if that fails.
     private var divergence: Divergence?
     /// Whether an operator has asked for the next or the queued snapshot, which then waits for no turn.
     private var skipsQueue: Bool = false
@@ -295,9 +296,9 @@ package struct SnapshotMachine: Sendable {
             precondition(position.sequence >= floor.sequence, "a snapshot is not older than its floor")
             lastSlaveSnapshot = donor.role == .slave ? position : nil
             backoff.reset()
-            let replacesDivergedData: Bool = divergence.take() != nil
-            phase = .replacing(purpose, position, replacesDivergedData: replacesDivergedData)
-            return [.report(.fetched(from: donor.id)), .install(position, kind, savesBinlog: replacesDivergedData)]
+            let repaired: Divergence? = divergence.take()
+            phase = .replacing(purpose, position, repaired: repaired)
+            return [.report(.fetched(from: donor.id)), .install(position, kind, savesBinlog: repaired != nil)]
         case .failed(let reason) where laterDonors.isEmpty:
             return pause(purpose, after: "\(donor.donorDescription): \(reason)", view)
         case .refused(let reason) where laterDonors.isEmpty:
@@ -323,23 +324,23 @@ package struct SnapshotMachine: Sendable {
     package mutating func restoreBegan(at position: Position) -> [Action] {
         switch phase {
         case .stopped: return []
-        case .replacing(let purpose, _, let replacesDivergedData):
-            phase = .replacing(purpose, position, replacesDivergedData: replacesDivergedData)
+        case .replacing(let purpose, _, let repaired):
+            phase = .replacing(purpose, position, repaired: repaired)
             return []
         case .idle, .checking, .queued, .fetching, .pausing:
-            phase = .replacing(purpose ?? .newLog, position, replacesDivergedData: false)
+            phase = .replacing(purpose ?? .newLog, position, repaired: nil)
             return [.cancelFetch]
         }
     }
 
     /// The database has stored the snapshot's position durably, and the former files are given up.
     package mutating func restoreCompleted() -> [Action] {
-        guard case .replacing(let purpose, let position, let replacesDivergedData) = phase else { return [] }
+        guard case .replacing(let purpose, let position, let repaired) = phase else { return [] }
         hasRestoredFormerFiles = false
         failureReason = nil
         becomeIdle()
         var actions: [Action] = [.report(.completed(position))]
-        if replacesDivergedData { actions.append(.divergedDataReplaced) }
+        if repaired != nil { actions.append(.divergedDataReplaced) }
         if let rebuild = purpose.rebuild { actions.append(.rebuildEnded(rebuild, isInUse: true)) }
         return actions
     }
@@ -356,6 +357,7 @@ package struct SnapshotMachine: Sendable {
     /// Abandons the snapshot. Replication continues from the log, as far as that is possible.
     package mutating func giveUp(_ reason: String, nowMs: Int) -> [Action] {
         guard phase != .stopped else { return [] }
+        if case .replacing(_, _, let repaired?) = phase, divergence?.hasValidLog != false { divergence = repaired }
         failureReason = reason
         earliestStartMs = nowMs + Self.delayAfterGivingUpMs
         becomeIdle()

@@ -39,19 +39,6 @@ package final class Terminal {
 
     package func say(_ line: String) { say([line]) }
 
-    /// Replaces what the terminal shows with as much of the lines as fits.
-    package func fillScreen(_ lines: [String]) {
-        var size: winsize = winsize()
-        if ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) != 0 || size.ws_row < 2 || size.ws_col == 0 {
-            size.ws_row = 24
-            size.ws_col = 80
-        }
-        let shown: [String] = lines.prefix(Int(size.ws_row) - 1).map {
-            printableLine($0).prefix(Int(size.ws_col) - 1) + "\u{1B}[K\n"
-        }
-        Self.write("\u{1B}[H" + shown.joined() + "\u{1B}[J", to: STDOUT_FILENO)
-    }
-
     package func warn(_ line: String) { note("warning: " + line) }
 
     /// Adds to a result that scripts read from standard output.

@@ -4,7 +4,6 @@ import Glibc
 import JSONCoding
 import Maintenance
 import NodeLogging
-import SystemIO
 import Telemetry
 
 /// `ddbnode top`.
@@ -31,23 +30,23 @@ package struct TopClient {
         else {
             throw CommandFailure("the node's reply is malformed")
         }
-        terminal.result(TopScreen.lines(report), json: report.json)
+        terminal.result(TopScreen.lines(report, width: FullScreen.width), json: report.json)
     }
 
     private func present() throws(CommandFailure) -> (lines: [String], json: JSON) {
         guard case .sessions(let rows, let gaps) = try send(.sessions) else {
             throw CommandFailure("the node's reply is malformed")
         }
-        return (TopScreen.lines(rows, gaps: gaps), rows.json(gaps: gaps))
+        return (TopScreen.lines(rows, gaps: gaps, width: FullScreen.width), rows.json(gaps: gaps))
     }
 
-    /// On a terminal, this runs until it is interrupted.
+    /// On a terminal, this runs until the operator presses q.
     package func showPresent() throws(CommandFailure) {
         var (lines, json): ([String], JSON) = try present()
         guard !terminal.printsJSON, isatty(STDOUT_FILENO) == 1 else { return terminal.result(lines, json: json) }
         while true {
-            terminal.fillScreen(["\(Moment.now.text). Press Ctrl-C to end.", ""] + lines)
-            SystemThread.pause(milliseconds: Self.refreshMs)
+            FullScreen.fill(with: ["\(Moment.now.text). Press q to quit.", ""] + lines)
+            if FullScreen.awaitQuitKey(milliseconds: Self.refreshMs) { return }
             do throws(CommandFailure) { (lines, json) = try present() } catch { lines = [error.message] }
         }
     }

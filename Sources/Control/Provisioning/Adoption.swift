@@ -1,3 +1,4 @@
+import AdminAPI
 package import AdminClient
 import BlockingClient
 package import ClusterModel

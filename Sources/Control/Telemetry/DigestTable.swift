@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Statistics per digest, that is, per group of statements that differ only in their literals.
 /// When the table is full, the half of the digests with the least total time is evicted.
 package struct DigestTable: Sendable {
@@ -11,6 +13,20 @@ package struct DigestTable: Sendable {
     private struct Entry {
         let text: String
         var counters = StatementCounters()
+        var errorCodes: [String: Int] = [:]
+
+        mutating func add(_ run: StatementMeasurement) {
+            counters.add(run)
+            let code: String
+            switch run.error {
+            case .database(let number)?: code = "\(number)"
+            case .node(let name)?: code = name.rawValue
+            case nil: return
+            }
+            if errorCodes.count < DigestActivity.errorCodesMax || errorCodes[code] != nil {
+                errorCodes[code, default: 0] += 1
+            }
+        }
     }
 
     private var entries: [Entry] = []
@@ -24,13 +40,13 @@ package struct DigestTable: Sendable {
     /// - Parameter text: returns the statement without its literals. It is called only if the hash `shape` is not yet
     ///   known.
     package mutating func add(_ run: StatementMeasurement, shape: UInt64, text: () -> String) {
-        if let place = indexByShape[shape] { return entries[place].counters.add(run) }
+        if let place = indexByShape[shape] { return entries[place].add(run) }
         let text = text()
         if entries.count >= Self.digestsMax, indexByText[text] == nil { evictCheaperHalf() }
         if indexByShape.count >= Self.shapeHashesMax { indexByShape = [:] }
         let place = findOrAddEntry(of: text)
         indexByShape[shape] = place
-        entries[place].counters.add(run)
+        entries[place].add(run)
     }
 
     /// Merges another table without evicting anything.
@@ -67,6 +83,7 @@ package struct DigestTable: Sendable {
             var activity: DigestActivity = DigestActivity()
             activity.durations = counters.durations
             activity.errorCount = counters.errorCount
+            activity.errorCodes = entries[index].errorCodes.isEmpty ? nil : entries[index].errorCodes
             activity.withoutIndexCount = counters.withoutIndexCount
             activity.time.add(.running, microseconds: counters.durations.totalUs - counters.sampledUs)
             return activity

@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// The classes by which metrics count statements.
 package enum StatementGroup: Int, CaseIterable, Sendable {
     case read, write, transaction, definition, session, administration
@@ -23,6 +25,8 @@ package struct StatementMeasurement: Sendable {
     /// The rows returned or changed.
     package var rowCount = 0
     package var hasFailed = false
+    /// Nil also if the client has left before the reply.
+    package var error: ReplyError.Code?
     /// Whether a slave forwarded the statement to the master.
     package var isForwarded = false
     /// Whether a standing decision has routed the statement.

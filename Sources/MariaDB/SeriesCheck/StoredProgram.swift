@@ -1,3 +1,4 @@
+import AdminAPI
 package import BlockingClient
 import ClusterModel
 import SystemIO

@@ -590,6 +590,8 @@ package final class ClientSession: IterationEndWork {
         row.connection = statementDriver.databaseConnectionID
         row.user = identity.account?.user ?? ""
         row.client = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
+        row.database = database.map { String(decoding: $0, as: UTF8.self) }
+        row.hasTableLocks = scope.localPins.contains(.tableLocks) ? true : nil
         row.cause = cause == .running && client?.repliesUnreadSinceMs != nil && scope.replies.isFull ? .client : cause
         row.elapsedMs = statement.map { $0.elapsedMicroseconds / 1000 } ?? EventLoop.nowMs() - lastActiveAtMs
         row.transactionMs =
@@ -603,8 +605,7 @@ package final class ClientSession: IterationEndWork {
         return ActiveSession(
             activity: row,
             running: statement,
-            held: scope.mayHoldLocks ? scope.replies.heldStatements.all : [],
-            database: String(decoding: database ?? [], as: UTF8.self),
+            held: scope.mayHoldLocks ? scope.replies.heldStatements : HeldStatements(),
             mayHaveTemporaryTables: scope.localPins.mayHaveTemporaryTables
         )
     }

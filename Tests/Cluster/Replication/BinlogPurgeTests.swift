@@ -38,10 +38,11 @@ extension ClusterTier {
             try run(#"{"binlogKeepMs": 8000}"#) { cluster, client in
                 try write(10, client)
                 var nodes = [cluster.master, cluster.slave(1)]
+                let first = try cluster.master.root("SHOW BINARY LOGS").prefix { $0 != "\t" }
                 try waitUntil("the first file is gone", within: 60) {
                     // No role lasts as long as a file is kept.
                     pause(milliseconds: 5500)
-                    let isGone = try !cluster.master.root("SHOW BINARY LOGS").contains("binlog.000001")
+                    let isGone = try !cluster.master.root("SHOW BINARY LOGS").contains(first)
                     nodes.reverse()
                     try cluster.switchOver(to: nodes[0])
                     return isGone

@@ -68,11 +68,9 @@ extension LongTier {
                 SELECT GROUP_CONCAT(User, Host, Priv ORDER BY User, Host) FROM mysql.global_priv; SELECT @@read_only, \
                 @@server_id, @@gtid_strict_mode, @@init_connect, @@sync_binlog, @@max_connections, @@event_scheduler, \
                 @@general_log_file; SELECT COUNT(*) FROM mysql.proc; SELECT GROUP_CONCAT(definer) FROM mysql.event; \
-                SELECT COUNT(*) FROM ddbnode.epochs; SHOW DATABASES; SHOW BINARY LOGS
+                SELECT COUNT(*) FROM ddbnode.epochs; SHOW DATABASES
                 """
-            ).split(separator: "\n").filter { !$0.hasPrefix("binlog.") || $0.hasPrefix("binlog.000001") }.map {
-                $0.hasPrefix("binlog.") ? "binlog" : String($0)
-            }.joined(separator: "\n")
+            ) + node.root("SHOW BINARY LOGS").prefix { $0 != "\t" }
         }
 
         @Test func `dynamic SQL may what its account may, which is not to take the server or its accounts`() throws {

@@ -9,9 +9,9 @@ import time
 
 from ScriptHarness.checks import exit_on_failure
 
-from . import alter, top
+from . import alter, orm, top
 
-PARTS = {"top": top.run, "alter": alter.run}
+PARTS = {"top": top.run, "orm": orm.run, "alter": alter.run}
 
 
 @exit_on_failure("activity")

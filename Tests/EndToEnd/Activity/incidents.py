@@ -1,4 +1,4 @@
-"""Five reasons for a slow application. Each lasts as long as its block, on any cluster."""
+"""Reasons for a slow application. Each lasts as long as its block, on any cluster."""
 
 import contextlib
 import threading
@@ -49,6 +49,7 @@ def behind_transaction(connect: Connect, held: list[str], waiting: str) -> Itera
             yield
         finally:
             holder.run("ROLLBACK")
+            holder.run("UNLOCK TABLES")
         result.result()
 
 
@@ -57,7 +58,13 @@ def missing_index(connect: Connect) -> contextlib.AbstractContextManager[None]:
 
 
 def row_lock(connect: Connect) -> contextlib.AbstractContextManager[None]:
-    return behind_transaction(connect, [f"UPDATE stock SET note = '{SECRET}' WHERE id = 1"], "UPDATE stock SET n = n + 1 WHERE id = 1")
+    held = ["DELETE FROM visits WHERE id = 0", "COMMIT AND CHAIN", f"UPDATE stock SET note = '{SECRET}' WHERE id = 1", "SAVEPOINT s1", "DELETE FROM orders",
+            "SELECT id FROM users"]
+    return behind_transaction(connect, held, "UPDATE stock SET n = n + 1 WHERE id = 1")
+
+
+def table_lock(connect: Connect) -> contextlib.AbstractContextManager[None]:
+    return behind_transaction(connect, ["SELECT n FROM stock", "LOCK TABLES users READ", "SELECT id FROM users"], "DELETE FROM users WHERE id = 0")
 
 
 def blocked_alter(connect: Connect) -> contextlib.AbstractContextManager[None]:

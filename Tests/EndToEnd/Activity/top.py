@@ -65,11 +65,24 @@ class Operator:
         return wait(f"top shows the blocker of a {cause}", find)[0]
 
 
+def held(blocker: Row) -> dict[str, bool]:
+    return {row["statement"]: row["suspect"] for row in blocker["held_statements"]}
+
+
+def check_table_lock(operator: Operator, client: Connect) -> None:
+    with incidents.table_lock(client):
+        blocker = operator.blocker("metadata_lock")
+        require(held(blocker) == {"LOCK TABLES users READ": True, "SELECT id FROM users": False}, f"the blocker's statements are {held(blocker)}")
+        require("idle session with table locks" in operator.top(), operator.top())
+
+
 def check_row_lock(operator: Operator, client: Connect) -> None:
     bed = operator.bed
     with incidents.row_lock(client):
         blocker = operator.blocker("row_lock")
-        require((blocker["state"], blocker["statement"]) == ("idle", "UPDATE stock SET note = ? WHERE id = ?"), f"the blocker is {blocker}")
+        require((blocker["state"], blocker["statement"]) == ("idle", "SELECT id FROM users"), f"the blocker is {blocker}")
+        require(held(blocker) == {"UPDATE stock SET note = ? WHERE id = ?": True, "DELETE FROM orders": False, "SELECT id FROM users": False},
+                f"the blocker's statements are {held(blocker)}")
         require(blocker["kill"] in operator.top(), f"the text lacks the command: {operator.top()}")
         wait("status names the blocker", lambda: f"Session {blocker['session']}, an idle" in attempt(bed.binary, "status", operator.node.data)[1])
         with urllib.request.urlopen(f"http://127.0.0.1:{bed.master().port + 200}/metrics", timeout=10) as metrics:
@@ -99,8 +112,11 @@ def run(binary: str) -> str:
         with incidents.missing_index(client):
             wait("a plan is taken", lambda: statement(operator.history(), "SELECT id FROM visits")["plan"], interval=0.5)
         check_row_lock(operator, client)
+        check_table_lock(operator, client)
         with incidents.blocked_alter(client):
-            require(operator.blocker("metadata_lock")["statement"] == "SELECT n FROM stock", "the blocker's last statement is missing")
+            blocker = operator.blocker("metadata_lock")
+            require(blocker["statement"] == "SELECT n FROM stock", "the blocker's last statement is missing")
+            require(held(blocker) == {"SELECT id FROM users": True, "SELECT n FROM stock": False}, f"the blocker's statements are {held(blocker)}")
             has_waited(operator.history, "metadata_lock", 3000)
         slaves = bed.slaves()
         with incidents.commits(client):

@@ -8,6 +8,10 @@ if [ "${1:-}" = 11.8 ]; then runner=("$root/scripts/test/debian13.sh"); fi
 create_source
 old -e "SET gtid_domain_id = 3; INSERT INTO shop.visits VALUES (0, 0); SET GLOBAL gtid_strict_mode = 0, gtid_slave_pos = CONCAT(@@gtid_binlog_pos, ',5-5-5')"
 old -e "CREATE DEFINER = root@'::1' VIEW shop.orphan AS SELECT 1; CREATE TABLE shop.cache (i INT) ENGINE=MEMORY"
+if [ ${#runner[@]} -gt 0 ]; then
+    old -e "CREATE DATABASE ai; CREATE TABLE ai.t (vector INT); CREATE TRIGGER ai.counting AFTER DELETE ON ai.t FOR EACH ROW DO (SELECT vector FROM t)"
+    old -e "CREATE PROCEDURE ai.forget() UPDATE t SET vector = NULL"
+fi
 mkdir conf.d
 printf '[client]\nport = 1\n[mysqld]\nlog-bin = old-bin\nmax_connections = 500 # many\n!includedir %s/conf.d\n' "$work" >my.cnf
 printf '[mariadb]\nsql-mode = "ANSI_QUOTES"\nslow_query_log\nskip-host-cache\nno_such_option = 1\n[mysqld-5.5]\nsql-mode = ORACLE\n' >conf.d/50-server.cnf
@@ -68,6 +72,10 @@ if [ ${#runner[@]} -eq 0 ]; then
     stop_node
     ddbnode adopt --undo --data node1 >/dev/null
     rm -r node1
+else
+    for program in "trigger \`ai\`.\`counting\`" "procedure \`ai\`.\`forget\`"; do refuse "$program" "${adopt[@]}"; done
+    expect 10.11 cat old/mysql_upgrade_info
+    adopt+=(--force)
 fi
 
 "${adopt[@]}" >adopt.log

@@ -73,10 +73,24 @@ say "settings and definers that do not move"
 old -e "SET GLOBAL init_connect = 'SET NAMES utf8mb4', autocommit = 0, sql_safe_updates = 1"
 findings=$(import check "${from[@]}")
 for text in 'init_connect is SET NAMES' 'Set "autocommit": "OFF"' 'Set "sql_safe_updates": "ON"'; do expect "$text" echo "$findings"; done
+expect '--accept init_connect' echo "$findings"
 old -e "SET GLOBAL init_connect = '', autocommit = 1, sql_safe_updates = 0; CREATE USER IF NOT EXISTS root@'::1';
     CREATE DEFINER = root@'::1' TRIGGER shop.orphan BEFORE INSERT ON shop.visits FOR EACH ROW DO 1"
 refuse 'runs as root@::1' import check "${from[@]}"
 old -e 'DROP TRIGGER shop.orphan'
+
+say "an option that decides what clients store"
+stop TERM old
+source_options+=(--skip-character-set-client-handshake --optimizer-switch=rowid_filter=off)
+start_source
+expect '--accept character_set_client_handshake' import start "${from[@]}"
+expect rowid_filter=off new -e 'SELECT @@optimizer_switch'
+refuse character_set_client_handshake import cutover --yes
+import verify --accept character_set_client_handshake >/dev/null
+import abort --yes >/dev/null
+stop TERM old
+source_options=("${source_options[@]:0:2}")
+start_source
 
 say "a generated column that depends on the time zone, and a view that is left out"
 old -e "SET GLOBAL time_zone = '+05:00'; SET time_zone = '+05:00'; CREATE TABLE shop.days (at TIMESTAMP, day DATE AS (DATE(at)) STORED);

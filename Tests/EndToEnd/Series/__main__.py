@@ -9,9 +9,9 @@ import time
 
 from ScriptHarness.checks import exit_on_failure
 
-from . import cycle, defaults, files, schemas
+from . import check, cycle, defaults, files, schemas
 
-PARTS = {"defaults": defaults.run, "files": files.run, "cycle": cycle.run, "schemas": schemas.run}
+PARTS = {"defaults": defaults.run, "files": files.run, "check": check.run, "cycle": cycle.run, "schemas": schemas.run}
 
 
 @exit_on_failure("series")

@@ -69,7 +69,7 @@ private func sql(_ input: UnsafeRawBufferPointer) {
     mode.noBackslashEscapes = first & 2 != 0
     mode.isOracleMode = first & 4 != 0
     _ = classify(whole(input), mode: mode, prepared: PreparedStatements())
-    _ = DigestText.of(Array(whole(input)), mode: mode, classes: [])
+    _ = DigestText(Array(whole(input)), mode: mode, classes: [])
 }
 
 private func http(_ input: UnsafeRawBufferPointer) {

@@ -69,7 +69,7 @@ struct ControlMessageTests {
             .activity(since: time, until: time), .importing(.allow(accounts: ["a"], addresses: ["h"])),
             .importing(.allow(accounts: ["a"], addresses: ["h"], reportsNoChange: true)),
             .alarms(.describe(comparing: nil)), .alarms(.store(receiver)), .alarms(.test(nil)),
-            .alarms(.dismissGateways("g")),
+            .alarms(.dismissGateways("g")), .seriesCheck(from: ServerSeries(10, 11), to: ServerSeries(11, 8)),
         ]
         let done = BackupJobStatus.done(
             bases: [CreatedBase(position: "p", history: "h")],

@@ -36,6 +36,8 @@ function showBlockers({sessions, gaps}) {
         `${waiters.every(waiter => waiter.blocker_is_guessed) ? "probably " : ""}blocks ${waiters.length} ${waiters.length > 1 ? "statements" : "statement"}.`),
       make("p", {}, row.state === "idle" ? `It has been idle for ${duration(row.ms)}, after ` : `It ${row.state === "running" ? "runs" : "waits itself, with"} `,
         make("code", {}, row.statement ?? "a statement that is not known")),
+      row.held_statements.length > 0 && make("p", {}, "It may hold the locks of these statements:"),
+      row.held_statements.map(held => make("p", {}, make("code", {}, held.statement), held.suspect && make("b", {}, " This one can have taken the lock."))),
       make("p", {}, `The oldest began ${duration(longest.ms)} ago, and waits for a ${causeName(longest.state)}: `, make("code", {}, longest.statement)),
       make("p", {}, "To end it, run ", make("code", {}, row.kill)));
   });
@@ -87,6 +89,7 @@ function details(statement) {
   const plan = make("table", {class: "plan"}, make("tr", {}, PLAN_COLUMNS.map(name => make("th", {}, name))),
     statement.plan.map(row => make("tr", {}, PLAN_COLUMNS.map(name => make("td", {}, row[name] || "–")))));
   return make("div", {class: "details"}, statement.blockers.map(({blocker, ms}) => make("p", {}, `It was blocked for ${duration(ms)} by ${blocker}`)),
+    Object.entries(statement.errors_by_code).map(([code, number]) => make("p", {}, `Errors with the code ${code}: ${count(number)}`)),
     statement.plan.length ? plan : make("p", {class: "quiet"}, "No plan was taken, because it was not seen running slowly."));
 }
 
@@ -97,8 +100,9 @@ function showStatements() {
   show("period", make("b", {}, `${clock(report.since)} to ${clock(report.until)}: `), total ? `statements took ${duration(total)}. ` : "no statement ran. ",
     shares(report.ms_by_cause), report.gaps.map(gap => make("span", {class: "quiet"}, ` ${gap}`)), selection && make("button", {id: "all"}, "Show all"));
   show("statements", report.statements.slice(0, 15).map(row => {
-    const isOpen = openStatements.has(row.digest);
-    return [make("tr", {}, make("td", {}, make("button", {class: "statement", "data-digest": row.digest, "aria-expanded": isOpen}, row.statement)),
+    const key = `${row.digest} ${row.database}`, isOpen = openStatements.has(key);
+    return [make("tr", {}, make("td", {}, make("button", {class: "statement", "data-digest": key, "aria-expanded": isOpen}, row.statement),
+      row.database && make("span", {class: "quiet"}, ` in ${row.database}`)),
       [duration(row.total_ms), shares(row.ms_by_cause), count(row.count), count(row.errors), ...[row.p50_us, row.p95_us, row.p99_us].map(micro),
         row.count ? `${Math.round(100 * row.without_index / row.count)} %` : "–"].map(cell => make("td", {}, cell))),
     isOpen && make("tr", {}, make("td", {colspan: 9}, details(row)))];

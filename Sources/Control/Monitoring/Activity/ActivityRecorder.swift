@@ -69,7 +69,7 @@ import Telemetry
         let blockers: [UInt?: SessionActivity] = Dictionary(sample.rows.map { ($0.connection, $0) }) { first, _ in first
         }
         for row in counted {
-            guard let cause = row.cause, let text = row.statement else { continue }
+            guard let cause = row.cause, let text = row.key?.text else { continue }
             var activity: DigestActivity = DigestActivity()
             activity.time.add(cause, microseconds: row.sampledMs * 1000)
             if let blocker = row.blocker.flatMap({ blockers[$0] }) {

@@ -95,6 +95,7 @@ package struct ActivityReport: Equatable, Codable, Sendable {
     }
 
     private static func json(_ text: String, _ activity: DigestActivity) -> JSON {
+        let key: ActivityKey = ActivityKey(text: text)
         let percentiles: [(String, JSON)] = [50, 95, 99].map {
             ("p\($0)_us", .number(activity.durations.percentile($0)))
         }
@@ -106,9 +107,11 @@ package struct ActivityReport: Equatable, Codable, Sendable {
         }
         return .object(
             [
-                ("digest", .text(DigestTable.digest(of: text))), ("statement", .text(text)),
+                ("digest", .text(DigestTable.digest(of: key.statement))), ("statement", .text(key.statement)),
+                ("database", .text(key.database)),
                 ("total_ms", .number(activity.time.totalUs / 1000)), ("count", .number(activity.durations.count)),
                 ("errors", .number(activity.errorCount)),
+                ("errors_by_code", .object(activity.sortedErrorCodes.map { ($0, .number($1)) })),
                 ("without_index", .number(activity.withoutIndexCount)),
             ] + percentiles + [
                 ("ms_by_cause", activity.time.json), ("blockers", .list(blockers)), ("plan", .list(plan)),

@@ -1,3 +1,22 @@
+/// One line of the history: a digest in one default database.
+package struct ActivityKey: Equatable, Sendable {
+    package let statement: String
+    package let database: String?
+
+    package init(statement: String, database: String?) {
+        self.statement = statement
+        self.database = database
+    }
+
+    package init(text: String) {
+        let parts: [Substring] = text.split(separator: "\t", maxSplits: 1, omittingEmptySubsequences: false)
+        self.init(statement: String(parts[0]), database: parts.dropFirst().first.map(String.init))
+    }
+
+    /// The form in which it is stored. A digest has no tab.
+    package var text: String { statement + (database.map { "\t" + $0 } ?? "") }
+}
+
 /// What the statements of one digest have done in a period.
 package struct DigestActivity: Equatable, Codable, Sendable {
     /// One line of `SHOW EXPLAIN`, by column. It has no values.
@@ -5,6 +24,7 @@ package struct DigestActivity: Equatable, Codable, Sendable {
 
     package static let planColumns: [String] = ["select_type", "table", "type", "key", "rows", "Extra"]
     private static let blockersMax: Int = 3
+    static let errorCodesMax: Int = 8
 
     package var durations: LatencyHistogram = LatencyHistogram()
     package var errorCount: Int = 0, withoutIndexCount: Int = 0
@@ -12,11 +32,22 @@ package struct DigestActivity: Equatable, Codable, Sendable {
     /// The microseconds for which each kind of session has blocked them, by its description.
     package var blockers: [String: Int] = [:]
     package var plan: [PlanRow]?
+    /// The number of errors for each of the most frequent codes.
+    package var errorCodes: [String: Int]?
 
     package init() {}
 
-    package var sortedBlockers: [(key: String, value: Int)] {
-        blockers.sorted { ($0.value, $0.key) > ($1.value, $1.key) }
+    package var sortedBlockers: [(key: String, value: Int)] { Self.largestFirst(blockers) }
+    package var sortedErrorCodes: [(key: String, value: Int)] { Self.largestFirst(errorCodes ?? [:]) }
+
+    private static func largestFirst(_ counts: [String: Int]) -> [(key: String, value: Int)] {
+        counts.sorted { ($0.value, $0.key) > ($1.value, $1.key) }
+    }
+
+    private static func sum(_ first: [String: Int], _ second: [String: Int], countMax: Int) -> [String: Int] {
+        let all: [String: Int] = first.merging(second, uniquingKeysWith: &+)
+        guard all.count > countMax else { return all }
+        return Dictionary(uniqueKeysWithValues: largestFirst(all).prefix(countMax).map { ($0, $1) })
     }
 
     package mutating func add(_ later: DigestActivity) {
@@ -24,9 +55,9 @@ package struct DigestActivity: Equatable, Codable, Sendable {
         errorCount &+= later.errorCount
         withoutIndexCount &+= later.withoutIndexCount
         time.add(later.time)
-        blockers.merge(later.blockers, uniquingKeysWith: &+)
-        if blockers.count > Self.blockersMax {
-            blockers = Dictionary(uniqueKeysWithValues: sortedBlockers.prefix(Self.blockersMax).map { ($0, $1) })
+        blockers = Self.sum(blockers, later.blockers, countMax: Self.blockersMax)
+        if let codes = later.errorCodes {
+            errorCodes = Self.sum(errorCodes ?? [:], codes, countMax: Self.errorCodesMax)
         }
         plan = later.plan ?? plan
     }
@@ -52,7 +83,7 @@ package struct ActivityTotals: Equatable, Codable, Sendable {
     /// The text under which the cheapest digests are summed.
     package static let othersText: String = "(other statements)"
 
-    /// The keys are the digests' texts.
+    /// Each key is the text of an `ActivityKey`.
     package var statements: [String: DigestActivity] = [:]
     package var marks: [ActivityMark] = []
 

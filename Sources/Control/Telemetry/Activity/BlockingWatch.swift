@@ -8,7 +8,7 @@ package struct BlockingWatch: Sendable {
         package var sentence: String {
             let who: String =
                 blocker.name.prefix(1).uppercased() + blocker.name.dropFirst()
-                + (blocker.cause == nil ? ", an idle transaction," : "")
+                + (blocker.cause == nil ? ", \(blocker.idleKind)," : "")
             return
                 """
                 \(who) has blocked \(waiterCount == 1 ? "a statement" : "\(waiterCount) statements") for \

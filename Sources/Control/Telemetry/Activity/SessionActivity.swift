@@ -1,7 +1,21 @@
+import ClusterModel
 package import JSONCoding
 
 /// What one session does at this moment.
 package struct SessionActivity: Equatable, Codable, Sendable {
+    /// A statement whose locks the session may still hold.
+    package struct HeldStatement: Equatable, Codable, Sendable {
+        package let text: String
+        /// Whether it can have taken the lock for which another session waits.
+        package let isSuspect: Bool
+
+        package init(_ text: String, isSuspect: Bool = false) {
+            self.text = text
+            self.isSuspect = isSuspect
+        }
+    }
+
+    private static let describedBytesMax: Int = 200, suspectsMax: Int = 2
 
     package var node: Int = 0
     /// The ID that the client knows. Nil for replication, and for a connection that bypasses the node.
@@ -27,6 +41,12 @@ package struct SessionActivity: Equatable, Codable, Sendable {
     /// Whether the statement waits for its lock in short attempts, so that nothing queues behind it.
     package var isInAttempts: Bool = false
     package var progressPercent: Int?
+    /// The session's default database.
+    package var database: String?
+    /// It is set under `LOCK TABLES` and the like.
+    package var hasTableLocks: Bool?
+    /// They are listed only for a blocker.
+    package var heldStatements: [HeldStatement]?
 
     package init() {}
 
@@ -35,14 +55,22 @@ package struct SessionActivity: Equatable, Codable, Sendable {
             ?? (connection == 0 ? "a prepared XA transaction" : "database connection \(connection ?? 0)")
     }
 
+    package var key: ActivityKey? { statement.map { ActivityKey(statement: $0, database: database) } }
+
+    /// The kind of session that this is while it is idle.
+    package var idleKind: String { hasTableLocks == true ? "an idle session with table locks" : "an idle transaction" }
+
     /// It has no ID, so that the history can sum it up.
     package var blockerDescription: String {
         let owner: String = user.isEmpty ? "" : " of the user \(user)"
-        guard let text = statement?.prefix(200) else {
-            return connection == 0 ? name : "a connection\(owner) that bypasses the node"
+        guard let statement else { return connection == 0 ? name : "a connection\(owner) that bypasses the node" }
+        let text: String = Abridgment.of(statement, bytesMax: Self.describedBytesMax)
+        let suspects: String = (heldStatements ?? []).filter(\.isSuspect).prefix(Self.suspectsMax)
+            .map { Abridgment.of($0.text, bytesMax: Self.describedBytesMax) }.joined(separator: "; ")
+        guard cause == nil else {
+            return "a statement\(owner), \(text)" + (suspects.isEmpty ? "" : ", whose session ran \(suspects)")
         }
-        return cause == nil
-            ? "an idle transaction\(owner), whose last statement was \(text)" : "a statement\(owner), \(text)"
+        return idleKind + owner + (suspects.isEmpty ? ", whose last statement was \(text)" : ", which ran \(suspects)")
     }
 
     package var killCommand: String {
@@ -94,6 +122,10 @@ extension [SessionActivity] {
         .object([("sessions", json), ("gaps", .list(gaps.map { .text($0) }))])
     }
 
+    private static func json(_ held: SessionActivity.HeldStatement) -> JSON {
+        .object([("statement", .text(held.text)), ("suspect", .boolean(held.isSuspect))])
+    }
+
     private var json: JSON {
         let blocking: [SessionActivity] = compactMap(blocker)
         return .list(
@@ -103,7 +135,9 @@ extension [SessionActivity] {
                     ("session", .number(row.session.map { Int($0) })), ("user", .text(row.user)),
                     ("from", .text(row.client)), ("state", .text(row.cause?.rawValue ?? "idle")),
                     ("ms", .number(row.elapsedMs)), ("transaction_ms", .number(row.transactionMs)),
-                    ("statement", .text(row.statement)),
+                    ("statement", .text(row.statement)), ("database", .text(row.database)),
+                    ("has_table_locks", .boolean(row.hasTableLocks == true)),
+                    ("held_statements", .list((row.heldStatements ?? []).map(Self.json))),
                     ("progress_percent", .number(row.progressPercent)), ("blocked_by", .text(blocker(of: row)?.name)),
                     ("blocker_is_guessed", .boolean(row.isBlockerGuessed)),
                     ("kill", .text(blocking.contains(row) ? row.killCommand : nil)),

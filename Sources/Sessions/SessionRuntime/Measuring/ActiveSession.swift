@@ -1,3 +1,4 @@
+import StatementGate
 import Telemetry
 
 /// A session that runs a statement or may hold locks, as its own loop has seen it.
@@ -5,26 +6,38 @@ struct ActiveSession: Sendable {
     /// It lacks the texts, which are built on another loop, and what only the database knows.
     var activity: SessionActivity = SessionActivity()
     var running: MeasuredStatement?
-    /// The statements whose locks the session may hold, the latest last.
-    var held: [MeasuredStatement] = []
-    var database: String = ""
+    var held: HeldStatements = HeldStatements()
     var mayHaveTemporaryTables: Bool = false
 }
 
-/// The statements of a session's open transaction, one for each digest.
-struct HeldStatements {
+/// The statements whose locks a session may hold, one for each shape, and the latest last.
+struct HeldStatements: Sendable {
     private static let countMax: Int = 32
 
     private(set) var all: [MeasuredStatement] = []
     private(set) var firstBeganNs: UInt64?
+    /// Whether there were too many to keep. Those that take locks are the last to go.
+    private(set) var isIncomplete: Bool = false
+    /// Whether a rollback to a savepoint may have released some of their locks.
+    private(set) var hasRolledBack: Bool = false
 
-    mutating func add(_ statement: MeasuredStatement) {
+    mutating func add(_ statement: MeasuredStatement, hasFailed: Bool, hasTableLocks: Bool) {
+        switch hasFailed ? nil : statement.transactionVerb {
+        case .begin?, .commit?, .rollback?:
+            // Table locks can outlast a transaction.
+            if hasTableLocks { all.removeAll { !$0.locksTables } } else { clear() }
+        case .rollbackToSavepoint?: hasRolledBack = true
+        default: if statement.locksTables, statement.group == .session, !hasFailed { clear() }
+        }
         if firstBeganNs == nil { firstBeganNs = statement.beganNs }
         guard all.last?.shapeHash != statement.shapeHash else { return }
+        // Such a statement, like a savepoint, has no locks, and matters only while it is the last.
+        if all.last?.group == .transaction { all.removeLast() }
         if let index = all.firstIndex(where: { $0.shapeHash == statement.shapeHash }) {
             all.remove(at: index)
         } else if all.count == Self.countMax {
-            all.removeLast()
+            all.remove(at: all.lastIndex { !$0.takesLocks } ?? all.count - 1)
+            isIncomplete = true
         }
         all.append(statement.shortened)
     }
@@ -32,5 +45,7 @@ struct HeldStatements {
     mutating func clear() {
         guard firstBeganNs.take() != nil else { return }
         all.removeAll(keepingCapacity: true)
+        isIncomplete = false
+        hasRolledBack = false
     }
 }

@@ -68,9 +68,9 @@ final class ActivityProbe {
         sample.plans = plans.mapValues(\.rows).filter { !$0.value.isEmpty }
         guard slowMs > 0,
             let (row, queryID) = sample.explainable.first(where: {
-                $0.row.elapsedMs >= slowMs && plans[$0.row.statement ?? ""] == nil
+                $0.row.elapsedMs >= slowMs && plans[$0.row.key?.text ?? ""] == nil
             }),
-            let connection = row.connection, let text = row.statement, UInt64(queryID) != nil
+            let connection = row.connection, let text = row.key?.text, UInt64(queryID) != nil
         else { return }
         plans[text] = ([], nowMs)
         query("SET STATEMENT max_statement_time=0.2 FOR SHOW EXPLAIN FOR \(connection)") { [self] plan in

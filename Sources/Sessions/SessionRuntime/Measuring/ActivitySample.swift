@@ -57,7 +57,7 @@ package struct ActivitySample: Sendable {
     package private(set) var rows: [SessionActivity]
     /// The plain statements that are running now, with the database's ID for each.
     private(set) var explainable: [(row: SessionActivity, queryID: String)] = []
-    /// The plans that were taken with this sample, by digest text.
+    /// The plans that were taken with this sample, by the text of their `ActivityKey`.
     package internal(set) var plans: [String: [DigestActivity.PlanRow]] = [:]
 
     /// - Parameters:
@@ -70,7 +70,7 @@ package struct ActivitySample: Sendable {
         rows = []
         for session in sessions {
             var row: SessionActivity = session.activity
-            row.statement = (session.running ?? session.held.last)?.digestText()
+            row.statement = (session.running ?? session.held.all.last)?.digestText()
             row.isDDL = session.running?.group == .definition
             if row.cause == .running, let thread = threadsByID[row.connection], thread.isRunning,
                 thread.elapsedMs >= delayMs
@@ -87,7 +87,12 @@ package struct ActivitySample: Sendable {
         }
         let replicating: [Thread] = threads.filter { $0.replicatedSQL != nil }
         rows += replicating.map { Self.row(ofConnection: $0.id, $0) }
-        findMetadataBlockers(sessions, replicating, threads)
+        if rows.contains(where: { $0.cause == .metadataLock || $0.blocker != nil }) {
+            var blockers: Blockers = Blockers(rows, sessions)
+            blockers.findHoldersOfMetadataLocks(threads)
+            blockers.addStatements()
+            rows = blockers.rows
+        }
         let unlisted: Set<UInt> = Set(rows.compactMap(\.blocker)).subtracting(rows.compactMap(\.connection))
         rows += unlisted.sorted().map { Self.row(ofConnection: $0, threadsByID[$0]) }
     }
@@ -107,6 +112,7 @@ package struct ActivitySample: Sendable {
         row.connection = id
         guard let thread else { return row }
         row.user = thread.replicatedSQL == nil ? thread.user : "replication"
+        row.database = thread.database.isEmpty ? nil : thread.database
         row.elapsedMs = thread.elapsedMs
         row.progressPercent = thread.progressPercent
         row.cause = thread.isRunning ? cause(of: thread, isQuorumAwaited: false) : nil
@@ -119,48 +125,5 @@ package struct ActivitySample: Sendable {
             ) + " ..."
         }
         return row
-    }
-
-    /// Without a plugin, the server does not say who holds a metadata lock, so the tables in the sessions' statements
-    /// are compared.
-    private mutating func findMetadataBlockers(
-        _ sessions: [ActiveSession],
-        _ replicating: [Thread],
-        _ threads: [Thread]
-    ) {
-        let waiters: [Int] = rows.indices.filter { rows[$0].cause == .metadataLock }
-        guard !waiters.isEmpty else { return }
-        func age(_ index: Int) -> Int { rows[index].transactionMs ?? rows[index].elapsedMs }
-        let oldestFirst: [Int] = rows.indices.filter { rows[$0].connection != nil }.sorted { age($0) > age($1) }
-        let digests: [[String]] =
-            sessions.map { ($0.held + ($0.running.map { [$0] } ?? [])).map { $0.digestText() } }
-            + rows.dropFirst(sessions.count).map { [$0.statement ?? ""] }
-        let names: [TableNames] = zip(digests, sessions.map(\.database) + replicating.map(\.database)).map {
-            TableNames(digests: $0, database: $1)
-        }
-        // A temporary table hides another of its name, and a rollback to a savepoint may release a lock.
-        func isCertain(_ index: Int) -> Bool {
-            index >= sessions.count
-                || !sessions[index].mayHaveTemporaryTables
-                    && !digests[index].contains { $0.lowercased().hasPrefix("rollback") }
-        }
-        let holders: [Int] = oldestFirst.filter { rows[$0].cause != .metadataLock }
-        let claimants: [Int] = oldestFirst.filter { !names[$0].claimed.isEmpty }
-        let known: Set<UInt?> = Set(rows.map(\.connection))
-        let outsider: UInt? = threads.first { !$0.isRunning && !known.contains($0.id) }?.id
-        for waiter in waiters {
-            let isClaiming: Bool = !names[waiter].claimed.isEmpty
-            let pairs: [(index: Int, claimed: Set<String>, user: TableNames)] =
-                isClaiming
-                ? holders.map { ($0, names[waiter].claimed, names[$0]) }
-                : claimants.map { ($0, names[$0].claimed, names[waiter]) }
-            let named: Int? = pairs.first { isCertain($0.index) && !$0.claimed.isDisjoint(with: $0.user.used) }?.index
-            // A view, a trigger or a foreign key leads to tables that a statement does not name.
-            let guess: Int? =
-                (pairs.first { pair in pair.claimed.contains { pair.user.possible.contains($0.lowercased()) } }
-                ?? pairs.first { age($0.index) > rows[waiter].elapsedMs })?.index
-            rows[waiter].blocker = (named ?? guess).flatMap { rows[$0].connection } ?? outsider
-            rows[waiter].isBlockerGuessed = named == nil && rows[waiter].blocker != nil
-        }
     }
 }

@@ -1,4 +1,5 @@
 import ClusterModel
+import Digests
 import NodeLogging
 import Synchronization
 package import Telemetry
@@ -34,10 +35,14 @@ package final class LoopMeter: Sendable {
         lockedDigestTable.withLock { $0.add(run, shape: statement.shapeHash) { statement.digestText() } }
     }
 
-    func addRecent(_ statement: MeasuredStatement, _ run: StatementMeasurement) {
+    func addRecent(_ statement: MeasuredStatement, _ run: StatementMeasurement, database: [UInt8]?) {
+        let shape: UInt64 = (database ?? []).withUnsafeBytes { Digests.xxh3($0, seed: statement.shapeHash) }
         lockedRecent.withLock {
             $0.isBusy = true
-            $0.digests.add(run, shape: statement.shapeHash) { statement.digestText() }
+            $0.digests.add(run, shape: shape) {
+                let name: String? = database.map { String(decoding: $0, as: UTF8.self) }
+                return ActivityKey(statement: statement.digestText(), database: name).text
+            }
             guard statement.changesSchema, !run.hasFailed, $0.marks.count < Self.marksMax else { return }
             $0.marks.append(ActivityMark(unixSeconds: Moment.now.seconds, .schema, statement.digestText()))
         }

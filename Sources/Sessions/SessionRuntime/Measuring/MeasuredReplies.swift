@@ -94,9 +94,17 @@ final class MeasuredReplies: ReplySink {
         ended.durationUs = statement.elapsedMicroseconds
         ended.hasFailed = ended.hasFailed || !isAnswered
         if !ended.isForwarded, !scope.environment.conditions.isGateway {
-            scope.environment.meter.addRecent(statement, ended)
+            scope.environment.meter.addRecent(statement, ended, database: inPlace(&scope.localState) { $0.database })
         }
-        if scope.mayHoldLocks { heldStatements.add(statement) } else { heldStatements.clear() }
+        if scope.mayHoldLocks {
+            heldStatements.add(
+                statement,
+                hasFailed: ended.hasFailed,
+                hasTableLocks: scope.localPins.contains(.tableLocks)
+            )
+        } else {
+            heldStatements.clear()
+        }
         // A slave measures its own clients. A gateway has no audit log or slow log, and is not trusted with them.
         guard !scope.state.isForwarded || scope.gateway != nil else { return }
         let slowMs = scope.environment.settings.log.slowQueryThresholdMs
@@ -227,6 +235,7 @@ final class MeasuredReplies: ReplySink {
         let number: UInt64 = if case .database(let number) = error.code { UInt64(number) } else { 0 }
         guard summarize(3, number) else { return }
         currentRun.hasFailed = true
+        currentRun.error = error.code
         // ER_PARSE_ERROR
         if error.code == .database(1064) { currentStatement?.discardClassification() }
         clientSink.failed(error)

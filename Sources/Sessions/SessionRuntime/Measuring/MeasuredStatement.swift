@@ -4,7 +4,11 @@ import Telemetry
 
 /// The timing and classification of a client's statement, from the start of its processing until its reply.
 struct MeasuredStatement: Sendable {
+    /// The digest of a longer statement is made at once, so that a sample takes little time and keeps little text.
+    private static let lazyBytesMax: Int = 16 << 10
+
     private(set) var sql: [UInt8]
+    private var longDigest: DigestText?
     let beganNs = EventLoop.nowNanoseconds()
     private var classification: (classes: StatementClasses, mode: LexicalMode)?
     private(set) var shapeHash: UInt64 = 0
@@ -13,11 +17,17 @@ struct MeasuredStatement: Sendable {
     /// Whether it is one read or write that calls no stored program.
     private(set) var isExplainable: Bool = false
 
+    private(set) var transactionVerb: TransactionVerb?
+    private(set) var locksTables: Bool = false
+
     init(_ sql: [UInt8]) { self.sql = sql }
 
     mutating func setClassification(as what: Classification, in mode: LexicalMode) {
         classification = (what.classes, mode)
         shapeHash = what.shapeHash
+        transactionVerb = what.transactionVerb
+        locksTables = what.sessionFacts.contains(.locksTables)
+        longDigest = sql.count > Self.lazyBytesMax ? DigestText(sql, mode: mode, classes: what.classes) : nil
         let group: StatementGroup = group
         changesSchema = group == .definition && !what.sessionFacts.contains(.temporaryTable)
         isExplainable =
@@ -29,23 +39,26 @@ struct MeasuredStatement: Sendable {
     /// identifiers.
     mutating func discardClassification() {
         classification = nil
+        longDigest = nil
         shapeHash = 0
     }
 
-    /// The statement with as much of its text as a digest reads.
+    /// The statement without a text that its digest no longer needs.
     var shortened: MeasuredStatement {
         var copy: MeasuredStatement = self
-        if sql.count > DigestText.readBytesMax { copy.sql = Array(sql.prefix(DigestText.readBytesMax)) }
+        if sql.count > Self.lazyBytesMax { copy.sql = [] }
         return copy
     }
 
+    /// Whether the statement locks rows or tables against other writers.
+    var takesLocks: Bool { locksTables || group == .write || classification?.classes.highest == .lockingRead }
+
     var elapsedMicroseconds: Int { Int((EventLoop.nowNanoseconds() - beganNs) / 1000) }
 
-    /// The digest text. It is a placeholder if the gate could not distinguish the statement's values from the rest.
-    func digestText(readBytesMax: Int = DigestText.readBytesMax) -> String {
-        classification.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) }
-            ?? "(not understood)"
-    }
+    /// Nil if the gate could not distinguish the statement's values from the rest.
+    var digest: DigestText? { longDigest ?? classification.map { DigestText(sql, mode: $0.mode, classes: $0.classes) } }
+
+    func digestText() -> String { digest?.text ?? "(not understood)" }
 
     /// The digest text if the statement is a SET GLOBAL, which succeeds only with the privilege for it. Statements with
     /// executable comments are excluded, because the server may skip their content.

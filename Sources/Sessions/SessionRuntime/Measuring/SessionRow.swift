@@ -105,7 +105,7 @@ package struct SessionRow: Sendable {
         let wait = waitingFor ?? statement.map { _ in inDatabase ?? "the database" }
         let texts: [String?] = [
             "\(sessionID)", user, clientAddress, database, "\(connectedForMs)", word, "\(timeInStateMs)", wait,
-            statement?.digestText(readBytesMax: 2 * Self.cellBytesMax),
+            statement.map { Abridgment.of($0.digestText(), bytesMax: Self.cellBytesMax) },
         ]
         return texts.map { $0.map { String(decoding: $0.utf8.prefix(Self.cellBytesMax), as: UTF8.self) } }
     }

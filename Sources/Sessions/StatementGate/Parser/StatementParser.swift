@@ -35,6 +35,7 @@ struct StatementParser {
     var hasOnlyExpressions = false
     /// Whether a dot precedes the token, which makes it part of a qualified name.
     private(set) var isAfterDot = false
+    private var columnPositions: ColumnPositions = ColumnPositions()
     var result = Classification()
 
     static let nestingDepthMax = 32
@@ -126,6 +127,9 @@ struct StatementParser {
     @inline(__always)
     private mutating func updateShapeHash() {
         var shape = result.shapeHash
+        if columnPositions.isPosition(token, in: lexer.text) {
+            for byte in lexer.text[token.range] { shape = (shape ^ UInt64(byte)) &* Self.fnvPrime }
+        }
         switch token.kind {
         case .string, .number, .end: shape = (shape ^ 1) &* Self.fnvPrime
         case .punctuation, .assign, .systemVariable: shape = (shape ^ UInt64(token.byte)) &* Self.fnvPrime

@@ -25,7 +25,7 @@ struct AccountTests {
                 == "root\tlocalhost\tunix_socket\n"
         )
         #expect(lab.sql("SHOW DATABASES LIKE \"test\"", as: "root").output.isEmpty)
-        let binlog = Lab.shell("mariadb-binlog --no-defaults '\(lab.directory)/mariadb/'binlog.0*[0-9]")
+        let binlog = Lab.shell("mariadb-binlog --no-defaults '\(lab.directory)/mariadb/'binlog.[0-9]*[0-9]")
         #expect(
             binlog.code == 0 && !binlog.output.contains("gate") && !binlog.output.contains("GRANT"),
             "\(binlog.output)"

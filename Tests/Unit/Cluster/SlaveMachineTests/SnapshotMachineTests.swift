@@ -85,6 +85,17 @@ struct SnapshotMachineTests {
         #expect(!machine.hasDiverged)
     }
 
+    @Test func `diverged data stays diverged if its replacement fails`() {
+        var machine = SnapshotMachine()
+        machine.databaseDiverged("why")
+        _ = machine.beginForcedSnapshot(nowMs: 0)
+        _ = machine.checked(.succeeded, view())
+        _ = machine.tick(view())
+        _ = machine.fetchEnded(.ready(at(5), .physical), view())
+        _ = machine.giveUp("the disk is full", nowMs: 0)
+        #expect(machine.hasDiverged && machine.beginForcedSnapshot(nowMs: 60_000) == [.checkContents])
+    }
+
     @Test func `a slave whose database alone is in doubt keeps receiving, until its log diverges too`() {
         var machine = SnapshotMachine()
         machine.databaseDiverged("why", hasValidLog: true)

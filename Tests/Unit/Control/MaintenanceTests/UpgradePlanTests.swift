@@ -99,6 +99,28 @@ struct UpgradePlanTests {
         #expect(try plan(.finish, switched).isBlocked)
     }
 
+    @Test func `a lag or an outage of the older node does not close the way back`() throws {
+        var lagging = cluster("oNn")
+        lagging.members[0].lagMs = 60_000
+        var down = cluster("oNn")
+        down.members[0].state = nil
+        for switched in [lagging, down] {
+            let result = try plan(.advance, switched) { $0.record.chosenSeries = Self.new }
+            #expect(result.isWayBackOpen != false && !result.standing.joined().contains("has closed"))
+        }
+    }
+
+    @Test func `an untested series is the target only if it is named or installed`() throws {
+        #expect(try plan(.advance, cluster("Ooo")).target == Self.new)
+        #expect(try plan(.advance, cluster("Nnn")).target == nil)
+        #expect(try plan(.advance, cluster("Nnn")) { $0.installed[2] = .latest }.target == .latest)
+        let named = try plan(.advance, cluster("Nnn")) { $0.wanted = .latest }
+        #expect(named.target == .latest && named.standing.joined().contains("not tested"))
+        #expect(throws: OperationPlan.Refusal.self) {
+            try plan(.advance, cluster("Nnn")) { $0.wanted = ServerSeries(10, 11) }
+        }
+    }
+
     @Test func `a switchover stays within the master's series if it can`() throws {
         #expect(try OperationPlan(.switchover(to: nil), in: cluster("Ono")).steps == [.switchover(from: 1, to: 3)])
         #expect(throws: OperationPlan.Refusal.self) { try OperationPlan(.switchover(to: 2), in: cluster("Ono")) }

@@ -38,6 +38,21 @@ struct OptionFileTests {
         #expect(options == [DatabaseOption(name: "slow_query_log", value: value)])
     }
 
+    @Test func `several lines of optimizer_switch become one value, which names each flag once`() throws {
+        let text = "[mysqld]\noptimizer_switch = mrr=on,rowid_filter=on\noptimizer-switch = rowid_filter=off\n"
+        #expect(
+            try file(Array(text.utf8)).translated { _ in nil }.options == [
+                "optimizer_switch": "mrr=on,rowid_filter=off"
+            ]
+        )
+    }
+
+    @Test func `the defaults of an old series are kept, unless its file has chosen a value`() {
+        let kept = OptionFile.keepingBehavior(["max-recursive-iterations": "5"], of: ServerSeries(10, 5))
+        #expect(kept["explicit_defaults_for_timestamp"] == "OFF" && kept["max_recursive_iterations"] == nil)
+        #expect(OptionFile.keepingBehavior([:], of: ServerSeries(10, 11)).isEmpty)
+    }
+
     @Test func `only the groups of this server and series apply`() throws {
         let text =
             "[client]\na=1\n[MySQLd] # main\nb=2\n[mariadb-10.5]\nc=3\n[mariadb-10.11]\nd=4\n; e=5\n[mysqld_safe]\nf=6"

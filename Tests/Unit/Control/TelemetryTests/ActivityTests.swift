@@ -43,6 +43,18 @@ struct ActivityTests {
         #expect(JSON.decode(JSON.encode(many)) == many)
     }
 
+    @Test func `a line of release 0_4_0 has no database and no codes, and adds up with a newer one`() throws {
+        var newer = totals(["s": 1, ActivityKey(statement: "s", database: "a\tb").text: 2])
+        newer.statements["s"]?.errorCodes = ["1062": 2]
+        let encoded = JSON.encode(totals(["s": 4]))
+        #expect(!"\(encoded)".contains("errorCodes"))
+        var sum: ActivityTotals = try #require(JSON.decode(encoded))
+        sum.add(newer)
+        sum.add(newer)
+        #expect(sum.sortedStatements.map { ActivityKey(text: $0.key).database } == [nil, "a\tb"])
+        #expect(sum.statements["s"]?.errorCodes == ["1062": 4])
+    }
+
     @Test func `each node's history counts once, in its largest copy`() throws {
         let period = try #require(ActivityLevel.covering(since: 1_000_000, until: 1_000_005, now: 1_000_100))
         func report(_ us: Int) -> ActivityReport {

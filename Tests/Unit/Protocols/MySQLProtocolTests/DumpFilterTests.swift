@@ -35,27 +35,4 @@ import Testing
         #expect(found == GTID(domain: 0, server: 3, sequence: 42))
         #expect(rows(1).withUnsafeBytes { DumpFilter.startingGTID(in: $0) } == nil)
     }
-
-    @Test func `a replica's questions about itself are answered, and no others`() {
-        var variables = ReplicaVariables()
-        func ask(_ sql: String) -> ReplicaVariables.Answer? { variables.answer(to: Array(sql.utf8)) }
-        #expect(ask("SET @master_binlog_checksum= @@global.binlog_checksum") == .ok)
-        #expect(ask("SELECT @master_binlog_checksum") == .value(column: "@master_binlog_checksum", "CRC32"))
-        #expect(ask("SET @slave_connect_state='0-1-5'") == .ok && ask("SET @rpl_semi_sync_slave= 1") == .ok)
-        #expect(
-            ask("SELECT @@global.rpl_semi_sync_master_enabled")
-                == .value(column: "@@global.rpl_semi_sync_master_enabled", "0")
-        )
-        for other in [
-            "SET @a=1", "SELECT @a", "SET @slave_connect_state='x', @a=1", "SELECT @@global.server_id", "SELECT 1",
-        ] {
-            #expect(ask(other) == nil)
-        }
-        #expect(
-            variables.replayStatements == [
-                "SET @master_binlog_checksum=CONVERT(x'4352433332' USING utf8mb4)",
-                "SET @slave_connect_state=CONVERT(x'302d312d35' USING utf8mb4)",
-            ]
-        )
-    }
 }

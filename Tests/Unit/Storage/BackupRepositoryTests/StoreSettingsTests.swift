@@ -53,6 +53,11 @@ struct StoreSettingsTests {
         )
     }
 
+    @Test(arguments: ["eu-west-1", #""eu-west-1""#, "'eu-west-1'"])
+    func `the quotes around a value are not part of it`(value: String) {
+        #expect(AWSProfile.section("default", in: "[default]\nregion = \(value)\n")["region"] == "eu-west-1")
+    }
+
     @Test func `a profile supplies what neither the settings nor the variables give`() throws {
         let home = FileManager.default.temporaryDirectory.appending(path: "ddbnode-aws-\(UUID())")
         try FileManager.default.createDirectory(at: home.appending(path: ".aws"), withIntermediateDirectories: true)
