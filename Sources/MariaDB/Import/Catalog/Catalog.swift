@@ -83,7 +83,7 @@ struct Catalog: Sendable {
             let key: [UInt8] =
                 isFromMySQL
                 ? MySQLSpelling.key(ofTablePart: tokens)
-                : Array(Conversion.withPresentNames(tokens).map(\.bytes).joined(separator: [0x20]))
+                : Array(CollationNames.normalized(tokens).map(\.bytes).joined(separator: [0x20]))
             return Fact(tokens.text, key: key)
         }
         var options: [DDLToken] = table.options
@@ -142,7 +142,7 @@ struct Catalog: Sendable {
             let key: [UInt8] =
                 isFromMySQL
                 ? MySQLSpelling.key(ofProgram: tokens, isView: definition.kind == .view)
-                : Conversion.withPresentNames(tokens).bytes
+                : CollationNames.normalized(tokens).bytes
             facts["definition"] = Fact(String(decoding: sql.bytes, as: UTF8.self), key: key)
         }
         return Dictionary(uniqueKeysWithValues: facts.map { ("\(definition.kind.word):\($0)", $1) })

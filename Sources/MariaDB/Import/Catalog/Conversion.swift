@@ -29,23 +29,12 @@ struct Conversion: Sendable {
         convertedEngines.contains { $0.lowercased() == engine.lowercased() }
     }
 
-    /// MySQL's 0900 collations do not pad, and implement an earlier version of the same algorithm. Older servers call
-    /// utf8mb3 utf8.
-    static func collation(_ name: String) -> String {
-        if name == "utf8mb4_0900_bin" { return "utf8mb4_nopad_bin" }
-        if name == "utf8" || name.hasPrefix("utf8_") { return "utf8mb3" + name.dropFirst(4) }
-        guard name.contains("0900") else { return name }
-        return name.wholeMatch(of: /utf8mb4_(?:[a-z]+_){0,2}0900_(a[is]_c[is])(?:_ks)?/).map {
-            "utf8mb4_uca1400_nopad_\($0.1)"
-        } ?? name
-    }
-
     func apply(to definition: inout Definition) -> [Loss] {
         for name in ["character_set_client", "collation_connection"] {
-            definition.session[name] = definition.session[name].map(Self.collation)
+            definition.session[name] = definition.session[name].map(CollationNames.present)
         }
         for name in ["collation", "database_collation"] {
-            definition.attributes[name] = definition.attributes[name].map(Self.collation)
+            definition.attributes[name] = definition.attributes[name].map(CollationNames.present)
         }
         guard var table = definition.table else {
             definition.sql = converted(definition)
@@ -73,7 +62,7 @@ struct Conversion: Sendable {
         }
         guard isFromMySQL || definition.kind == .sequence else { return definition.sql }
         var tokens: [DDLToken] = DDLToken.split(definition.sql.bytes)
-        if definition.kind == .sequence { Self.replaceEngines(in: &tokens) } else { Self.renameCollations(in: &tokens) }
+        if definition.kind == .sequence { Self.replaceEngines(in: &tokens) } else { CollationNames.rename(in: &tokens) }
         return DDLText(tokens.bytes)
     }
 
@@ -85,27 +74,7 @@ struct Conversion: Sendable {
         {
             tokens.insert(contentsOf: DDLToken.split(keyword + collation), at: found.upperBound)
         }
-        Self.renameCollations(in: &tokens)
-    }
-
-    /// Replaces the former name of utf8mb3 wherever a server prints it, for a comparison.
-    static func withPresentNames(_ printed: [DDLToken]) -> [DDLToken] {
-        var tokens: [DDLToken] = printed
-        renameCollations(in: &tokens)
-        for index in tokens.indices.dropFirst() {
-            if tokens[index].word == "_utf8" { tokens[index].bytes = Array("_utf8mb3".utf8) }
-            if tokens[index].word == "utf8", tokens[index - 1].word == "using" { tokens[index].bytes += "mb3".utf8 }
-        }
-        return tokens
-    }
-
-    private static func renameCollations(in tokens: inout [DDLToken]) {
-        for index in tokens.indices.dropFirst()
-        where tokens[index].bytes.starts(with: "utf8".utf8)
-            && ["collate", "set", "charset", "="].contains(tokens[index - 1].word)
-        {
-            tokens[index].bytes = Array(collation(tokens[index].word).utf8)
-        }
+        CollationNames.rename(in: &tokens)
     }
 
     // MARK: Other engines

@@ -56,7 +56,7 @@ struct SourceSettings {
         values = try source.variables()
         values["tx_isolation"] = values["tx_isolation"] ?? values["transaction_isolation"]
         for name in values.keys where name.hasPrefix("character_set_") || name.hasPrefix("collation_") {
-            values[name] = values[name].map(Conversion.collation)
+            values[name] = values[name].map(CollationNames.present)
         }
         values[Self.handshakeOption] = try server.takesClientsCharacterSet() ? "ON" : "OFF"
         if values["time_zone"] == "SYSTEM" { names.insert("system_time_zone") }

@@ -115,7 +115,7 @@ struct SchemaCheck {
         var checked: Set<String> = []
         for collation in tables.flatMap({ $0.columns.map(\.collation) }) where !collation.isEmpty {
             guard checked.insert(collation).inserted else { continue }
-            let mapped = Conversion.collation(collation)
+            let mapped = CollationNames.present(collation)
             let fix =
                 """
                 Convert those tables with ALTER TABLE … CONVERT TO CHARACTER SET utf8mb4 COLLATE \
