@@ -80,6 +80,7 @@ package final class ConnectionPool: ConnectionLender {
         if let administrator { killer?.account = administrator }
         queryKiller.setTarget(killer)
         closeIdle()
+        reconnectBackoff.cancelRetry()
         reconnectBackoff.resetDelay()
         openForWaiters()
     }
@@ -395,6 +396,8 @@ package final class ConnectionPool: ConnectionLender {
             loginSucceeded(on: connection, generation: age)
             use(connection)
             addToPool(connection, isNew: true)
+            // The other waiters may have been held back while this attempt probed the database.
+            openForWaiters()
         case .failure(let error) where error.isUnreachable: retryLater(error)
         case .failure(let error):
             if let waiter = queue.removeFirst(where: { wantedAccount(of: $0) == account }) {

@@ -29,5 +29,5 @@ final class ReconnectBackoff {
         }
     }
 
-    func cancelRetry() { loop.cancel(timer) }
+    func cancelRetry() { loop.cancel(timer.take()) }
 }

@@ -243,6 +243,24 @@ import Testing
         try await end(callers)
     }
 
+    @Test func `after a failed attempt, the first success serves all waiters`() async throws {
+        let directory = try TestDirectory()
+        defer { directory.remove() }
+        let absent = DatabaseTarget(endpoint: .socket(directory.path + "/nobody.sock"), account: TestServer.account)
+        let pool = pool
+        let callers = PoolCallers()
+        try await onLoop { _ in
+            pool.use(absent)
+            for name in ["a", "b"] { callers.ask(pool, name) }
+        }
+        try await until("an attempt has failed") { !pool.hasRoom(for: nil) }
+        let target = server.target()
+        try await onLoop { _ in pool.use(target) }
+        try await until("both are answered") { callers.connections.count + callers.errors.count == 2 }
+        #expect(callers.errors.isEmpty)
+        try await end(callers)
+    }
+
     @Test func `idle connections are closed after their time`() async throws {
         let pool = try await onLoop { [server] loop in
             let pool = ConnectionPool(loop, limits: PoolLimits(connectionsMax: 2, idleMs: 100))
