@@ -16,7 +16,8 @@ from .files import ALL_NEWER
 from .support import NEWER, install_newer
 
 WORDS_SQL = "SELECT WORD FROM information_schema.KEYWORDS UNION SELECT `FUNCTION` FROM information_schema.SQL_FUNCTIONS"
-SYNTAX_ERROR = 1064
+# A trigger that does not parse gives the first error, and a routine the second.
+SYNTAX_ERROR, UNLOADABLE = 1064, 1457
 # Each is valid on both series.
 HARMLESS = [
     "CREATE PROCEDURE quoted() SELECT `vector`, t.vector, 'vector', @vector /* vector */ FROM t",
@@ -60,7 +61,7 @@ def named(node: Node, method: str) -> dict[str, set[str]]:
 def observed(client: Client, procedures: list[str]) -> dict[str, set[str]]:
     functions = [name for name, in client.rows("SELECT name FROM mysql.proc WHERE db = 'd' AND body = 'RETURN 77'")]
     require(client.run("INSERT INTO t VALUES (1, '')").error == SYNTAX_ERROR, "the trigger still works")
-    return {"series-program": {f"procedure {name}" for name in procedures if client.run(f"CALL {name}()").error == SYNTAX_ERROR} | set(BROKEN),
+    return {"series-program": {f"procedure {name}" for name in procedures if client.run(f"CALL {name}()").error == UNLOADABLE} | set(BROKEN),
             "series-function": {f"function {name}" for name in functions if client.run(f"SELECT `{name}`() INTO @result").error
                                 or client.value("SELECT @result") != "77"},
             "series-variable": {"variable innodb_defragment"}}
