@@ -139,12 +139,10 @@ let product: [Target] = [
         [
             "AdminAPI", "AdminService", "Authentication", "Backup", "BackupMachine", "BlockingClient", "ByteCoding",
             "CSystem", "ClusterConfig", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
-            "EventLoop",
-            "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging",
+            "EventLoop", "GatewayMachine", "HTTPFrontEnd", "JSONCoding", "JoinTokens", "LocalDatabase", "Logging",
             "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "MySQLProtocol", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog",
-            "SeriesCheck", "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate",
-            "SystemIO",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SeriesCheck",
+            "SessionMachine", "SessionRuntime", "Slave", "SlaveMachine", "Snapshots", "StatementGate", "SystemIO",
             "TLS", "TableChecksums", "Telemetry", "TextFrontEnd", "TextProtocol",
         ],
         plugins: ["BuildCommit"]
@@ -200,10 +198,9 @@ let product: [Target] = [
     module(
         "Sources/Control/Monitoring",
         [
-            "CurlClient",
-            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding", "LocalDatabase",
-            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication",
-            "SessionRuntime", "SystemIO", "Telemetry",
+            "CurlClient", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "JSONCoding",
+            "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport",
+            "Replication", "SessionRuntime", "SystemIO", "Telemetry",
         ]
     ),
     module(
@@ -266,19 +263,16 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
             "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "MySQLProtocol", "NodeConfig",
-            "NodeCore",
-            "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog", "SlaveMachine",
-            "Snapshots",
-            "SystemIO", "Telemetry",
+            "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SchemaCatalog",
+            "SlaveMachine", "Snapshots", "SystemIO", "Telemetry",
         ]
     ),
     module(
         "Sources/Cluster/Snapshots",
         [
             "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
-            "MariaDBConnector",
-            "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
-            "SlaveMachine", "SystemIO", "Telemetry",
+            "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport",
+            "Replication", "ReplicationLog", "SlaveMachine", "SystemIO", "Telemetry",
         ]
     ),
     module(
@@ -299,8 +293,7 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop",
             "LocalDatabase", "MariaDBConnector", "MariaDBServer", "MySQLProtocol", "NodeConfig", "NodeLogging",
-            "Replication",
-            "SchemaCatalog", "SystemIO",
+            "Replication", "SchemaCatalog", "SystemIO",
         ]
     ),
     module(
@@ -325,8 +318,7 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CSystem", "ClusterModel", "Console", "Digests",
             "ImportMachine", "JSONCoding", "LocalDatabase", "NodeConfig", "SchemaCatalog", "SeriesCheck",
-            "StatementGate",
-            "SystemIO",
+            "StatementGate", "SystemIO",
         ]
     ),
     module("Sources/MariaDB/SeriesCheck", ["AdminAPI", "BlockingClient", "ClusterModel", "MariaDBServer", "SystemIO"]),
@@ -350,8 +342,7 @@ let product: [Target] = [
         "Sources/Storage/BackupRepository",
         [
             "AdminAPI", "BinlogFormat", "BlockingClient", "ByteCoding", "CZstd", "ClusterModel", "CurlClient",
-            "Digests",
-            "JSONCoding", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
+            "Digests", "JSONCoding", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO",
         ]
     ),
     module(
@@ -523,8 +514,8 @@ let testTargets: [Target] = [
         [
             "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop",
             "LocalDatabase", "Logging", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "PeerProtocol", "SchemaCatalog", "SessionRuntime", "StatementGate",
-            "ComponentHarness", "SessionMachine", "TextFrontEnd", "TextProtocol",
+            "PeerProtocol", "SchemaCatalog", "SessionRuntime", "StatementGate", "ComponentHarness", "SessionMachine",
+            "BinlogFormat", "TextFrontEnd", "TextProtocol",
         ]
     ),
     tests(

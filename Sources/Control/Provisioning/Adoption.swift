@@ -84,6 +84,7 @@ package struct Adoption {
                 reasons.joined(separator: "; ")
             } else { nil }
         }
+        let chosen: [String: String] = options
         if file != nil { options = OptionFile.keepingCharacterSet(options, of: written ?? installed) }
         let upgrades: Bool = written != installed
         if upgrades {
@@ -91,7 +92,8 @@ package struct Adoption {
             try confirmUpgrade(of: datadir, from: written, to: installed, dropped: dropped)
         }
         try recoverIfCrashed(datadir, options, oldValues, isOtherSeries: upgrades && written != nil)
-        let changed: [String] = changes.lines(from: oldValues, to: options, data: data)
+        let kept: Set<String> = upgrades ? Set(options.keys).subtracting(chosen.keys) : []
+        let changed: [String] = changes.lines(from: oldValues, to: options, kept: kept, data: data)
         AppArmorProfile().allow(data, terminal)
         try move(datadir, options: options, config: configPath)
         let instructions: [String]
@@ -143,7 +145,9 @@ package struct Adoption {
                 )
             }
         } catch {
-            terminal.warn("the triggers, routines and events were not checked: \(error)")
+            let problem: String = "the triggers, routines and events cannot be checked: \(error)"
+            guard isForced else { throw CommandFailure("\(problem); nothing was changed, and --force goes on") }
+            terminal.warn(problem)
         }
         for finding in findings { terminal.warn("\(finding.message) \(finding.fix)") }
         guard isForced || !findings.contains(where: { $0.severity == .obstacle }) else {

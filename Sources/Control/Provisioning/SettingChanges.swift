@@ -1,6 +1,7 @@
 import ClusterModel
 import LocalDatabase
 import MariaDBServer
+import NodeConfig
 
 /// Compares the settings that mariadbd derives from an old option file with those that it gets on a node.
 struct SettingChanges {
@@ -20,7 +21,9 @@ struct SettingChanges {
     }
 
     /// Returns a line for each setting that differs.
-    func lines(from old: [String: String], to options: [String: String], data: String) -> [String] {
+    ///
+    /// - Parameter kept: the options that keep an older server's defaults, for which `old` has the newer ones.
+    func lines(from old: [String: String], to options: [String: String], kept: Set<String>, data: String) -> [String] {
         var node: PrivateServerOptions = PrivateServerOptions(directory: data, serverID: 1, role: .master)
         node.program = program
         node.operatorSettings = options.sorted(by: <).map(ServerSetting.init)
@@ -37,7 +40,8 @@ struct SettingChanges {
         new["max_connections"] = "sized by the node"
         // The node starts the scheduler itself.
         if options["event_scheduler"] != nil { new["event_scheduler"] = old["event_scheduler"] }
-        let differing: [String] = old.keys.filter { old[$0] != new[$0] && !Self.derivedOptions.contains($0) }.sorted()
+        let unlisted: Set<String> = Self.derivedOptions.union(kept.flatMap(DatabaseOption.names(affectedBy:)))
+        let differing: [String] = old.keys.filter { old[$0] != new[$0] && !unlisted.contains($0) }.sorted()
         func shown(_ value: String?, of name: String) -> String {
             guard let value else { return "unknown" }
             return value.isEmpty ? "empty" : isSecretOption(name, value: value) ? "a secret" : value

@@ -47,10 +47,15 @@ package enum EmptyServer {
     private static func createFiles(in own: String, from datadir: String?) throws(SystemError) {
         for database in ["mysql", copiesDatabase] { try FileIO.createDirectories("\(own)/\(database)", mode: 0o700) }
         guard let datadir else { return }
+        func copy(_ source: String, to target: String) throws(SystemError) {
+            guard let bytes = try FileIO.readAll("\(datadir)/\(source)", bytesMax: copiedBytesMax) else { return }
+            try FileIO.write(bytes, toFile: "\(own)/\(target)")
+        }
+        // Without this file, Aria takes the tables for another server's and rewrites them, which can fail.
+        try copy("aria_log_control", to: "aria_log_control")
         for name in try FileIO.entryNames(in: datadir + "/mysql")
         where name.hasPrefix("proc.") || name.hasPrefix("event.") {
-            let bytes: [UInt8]? = try FileIO.readAll("\(datadir)/mysql/\(name)", bytesMax: copiedBytesMax)
-            try FileIO.write(bytes ?? [], toFile: "\(own)/\(copiesDatabase)/\(name)")
+            try copy("mysql/\(name)", to: "\(copiesDatabase)/\(name)")
         }
     }
 }

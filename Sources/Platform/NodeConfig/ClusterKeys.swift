@@ -71,7 +71,7 @@ package enum ClusterKeys {
         slave_parallel_mode sql_mode thread_handling thread_pool_priority transaction_isolation \
         column_compression_zlib_strategy
         innodb_change_buffering innodb_linux_aio optimizer_adjust_secondary_key_costs updatable_views_with_limit \
-        use_stat_tables
+        use_stat_tables histogram_type character_set_collations
         """
     )
 

@@ -62,7 +62,8 @@ extension ClusterTier {
                 ("innodb_buffer_pool_size 384G", "--force"), ("max_allowed_packet 128", "--force"),
                 ("innodb_encrypt_log ON", "plugin"), ("innodb_flush_method nothing", "mariadbd refuses it"),
                 ("default_time_zone Mars/Olympus", "time zone"),
-                ("sql_select_limit 5", "SET GLOBAL"),
+                ("sql_select_limit 5", "SET GLOBAL"), ("wait_timeout 5m", "would use 5242880"),
+                ("lock_wait_timeout 1k", "would use 1024"), ("div_precision_increment 6", "equal on all nodes"),
             ] { setup.fail("config set n1/ database.options.\(option)", saying: reason) }
             setup.succeed("config get n1/", saying: "no values")
             setup.succeed(

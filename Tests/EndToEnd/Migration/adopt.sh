@@ -90,6 +90,7 @@ if [ ${#runner[@]} -eq 0 ]; then
     ddbnode verify "$work/node1" >/dev/null
 else
     expect 'password of root@localhost stops working' cat adopt.log
+    if grep -E '(character_set|collation)_server was' adopt.log; then fail "a default that is kept is reported"; fi
     expect 11.8 cat node1/mariadb/mariadb_upgrade_info
     expect OFF stored 1 -e "SHOW VARIABLES LIKE 'innodb_snapshot_isolation'"
 fi

@@ -28,6 +28,10 @@ HARMLESS = [
     "CREATE PACKAGE BODY pack AS FUNCTION one RETURN INT AS BEGIN RETURN 1; END; END", "SET sql_mode = DEFAULT"]
 BROKEN = {"trigger added": "CREATE TRIGGER added AFTER INSERT ON t FOR EACH ROW UPDATE other SET vector = 1",
           "event nightly": "CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO UPDATE t SET vector = 1"}
+# Each variable has the value that is set, and the one that the server then prints.
+NEWER_DEFAULTS = {"histogram_type": ("JSON_HB", "JSON_HB"), "character_set_collations": ("utf8mb4=uca1400_ai_ci", "utf8mb4=utf8mb4_uca1400_ai_ci"),
+                  "innodb_snapshot_isolation": ("ON", "1"), "optimizer_switch": ("cset_narrowing=on,rowid_filter=off", "cset_narrowing=on"),
+                  "max_tmp_session_space_usage": ("1T", str(1 << 40)), "max_tmp_total_space_usage": ("1T", str(1 << 40))}
 
 
 def words_of_newer_server(binary: str) -> list[str]:
@@ -73,6 +77,18 @@ def replace_programs(link: Path, node: Node) -> None:
     wait("status names the newer programs", lambda: "11.8 is installed" in attempt(node.binary, "status", node.data)[1])
 
 
+def take_newer_defaults(node: Node) -> None:
+    """The manual says that config set takes each default that the cluster has kept."""
+    for name, (value, _) in NEWER_DEFAULTS.items():
+        output(node.binary, "config", "set", node.data, f"database.options.{name}", value)
+    wait("the collations change without a restart", lambda: "uca1400" in node.run_by_driver("SELECT @@GLOBAL.character_set_collations"))
+    node.stop()
+    node.start().wait_until_serving()
+    for name, (_, printed) in NEWER_DEFAULTS.items():
+        found = node.run_by_driver(f"SELECT @@{name}")
+        require(printed in found, f"{name} is {found} after a restart")
+
+
 def run(binary: str) -> str:
     words = words_of_newer_server(binary)
     with cluster(SETTINGS) as nodes:
@@ -95,9 +111,5 @@ def run(binary: str) -> str:
             real = observed(client, procedures)
             require(known == asked == real, f"the known list names {known}, the scratch server {asked}, and the upgrade has changed {real}")
             require("rowid_filter=off" in client.value("SELECT @@optimizer_switch"), "the operator's optimizer_switch is lost")
-            # The manual takes these newer defaults so.
-            client.rows("SET GLOBAL histogram_type = JSON_HB, character_set_collations = 'utf8mb4=uca1400_ai_ci'")
-        node.stop()
-        found = node.start().wait_until_serving().run_by_driver("SELECT @@histogram_type, @@character_set_collations")
-        require(found == "JSON_HB\tutf8mb4=utf8mb4_uca1400_ai_ci", f"the newer defaults have not lasted: {found}")
+        take_newer_defaults(node)
     return f"of {len(words)} words, the check named the {len(real['series-program']) + len(real['series-function'])} programs that changed"

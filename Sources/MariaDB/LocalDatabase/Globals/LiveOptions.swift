@@ -25,6 +25,7 @@ package struct LiveOptions: Equatable, Sendable {
     private static func isSafeWhileRunning(_ option: String) -> Bool {
         !option.hasPrefix("slave_") && option != "innodb_log_file_size"
             && !SessionVariables.globalsAffectingDDL.contains(option)
+            && SessionVariables.kinds(affectedBy: option).isEmpty
     }
 
     /// Returns the variables' values, as mariadbd derives them from the options, or nil if it cannot. The call blocks.

@@ -72,10 +72,8 @@ import Telemetry
                     || key == ClusterKeys.repository && value == nil
                 {
                     ClusterKeys.formProblem(of: key, value: value)
-                } else if let name = ClusterKeys.option(in: key), value != nil,
-                    !SessionVariables.kinds(affectedBy: name).isEmpty
-                {
-                    "\(key) decides what DDL does, so all nodes must change it at one position: run SET GLOBAL \(name) = …"
+                } else if let name = ClusterKeys.option(in: key), value != nil, SessionVariables.mustNeverDiffer(name) {
+                    "\(key): \(ClusterKeys.mustNeverDifferMessage)"
                 } else {
                     ClusterKeys.refusal(of: key, value: value)
                 }

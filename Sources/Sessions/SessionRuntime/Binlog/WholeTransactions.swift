@@ -32,7 +32,7 @@ struct WholeTransactions {
         head += piece.bytes.prefix(1 + GroupTracker.prefixBytesMin - head.count)
         heldBytes += piece.bytes
         heldPieces.append((piece.bytes.count, piece.packetBytes, piece.isFirst, piece.isLast))
-        isEventTooLarge = !piece.isLast && (isEventTooLarge || heldBytes.count > Self.eventBytesMax)
+        isEventTooLarge = isEventTooLarge && !piece.isFirst || heldBytes.count > Self.eventBytesMax
         if piece.isLast { try packetEnded() }
         if piece.isLast, tracker.openGroup == nil {
             isWithinTransaction = false

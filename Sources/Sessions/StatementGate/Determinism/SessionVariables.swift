@@ -32,6 +32,12 @@ package enum SessionVariables {
 
     package static func kinds(affectedBy name: String) -> DDLKinds { affectedKindsByName[name] ?? [] }
 
+    /// Whether nodes must not have different defaults even during a rolling restart. `histogram_type` decides only the
+    /// format of optimizer statistics, and a server reads all formats.
+    package static func mustNeverDiffer(_ name: String) -> Bool {
+        name != "histogram_type" && affectedKindsByName[name] != nil
+    }
+
     /// The variables whose server defaults the node queries.
     package static let namesWithQueriedDefaults: [String] = (affectedKindsByName.keys + [uniqueChecks]).sorted()
 
