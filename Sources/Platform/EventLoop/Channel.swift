@@ -62,6 +62,9 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
     package private(set) var outputStalledSinceMs: Int?
 
+    /// Whether input stays readable if the peer hangs up while reading is paused. The channel otherwise closes at once.
+    package var keepsInputAfterHangUp: Bool = false
+
     /// While this is above 0, output stays in the buffer.
     package var outputHoldCount: Int = 0 {
         didSet { if outputHoldCount == 0, isOpen, unsentBytes > 0 { scheduleFlush() } }
@@ -294,6 +297,10 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
     package func resumeReading() {
         readingPaused = false
         if shouldRead { setInterest(.readable, true) }
+        guard isOpen, keepsInputAfterHangUp, watchID == nil else { return }
+        do throws(SystemError) { watchID = try loop.watch(descriptor, for: watchedEvents, self) } catch {
+            tearDown(.failed(error))
+        }
     }
 
     private var shouldRead: Bool { !readingPaused && !hasInputEnded && !isHandshakeRunning }
@@ -310,9 +317,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         if isOpen, ready.contains(.writable) { flush() }
         // epoll repeats errors and hang-ups as long as the descriptor is watched, so the channel must close here or the
         // loop would spin.
-        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !shouldRead || ready.contains(.error) {
-            tearDown(closeReasonFromSocket())
+        guard isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !shouldRead || ready.contains(.error) else { return }
+        if keepsInputAfterHangUp, readingPaused, !ready.contains(.error), let watched = watchID.take() {
+            return loop.unwatch(watched, descriptor)
         }
+        tearDown(closeReasonFromSocket())
     }
 
     private func readAvailable() {

@@ -58,8 +58,8 @@ def missing_index(connect: Connect) -> contextlib.AbstractContextManager[None]:
 
 
 def row_lock(connect: Connect) -> contextlib.AbstractContextManager[None]:
-    held = ["DELETE FROM visits WHERE id = 0", "COMMIT AND CHAIN", f"UPDATE stock SET note = '{SECRET}' WHERE id = 1", "SAVEPOINT s1", "DELETE FROM orders",
-            "SELECT id FROM users"]
+    held = ["DELETE FROM visits WHERE id = 0", "COMMIT AND CHAIN", f"UPDATE stock SET note = '{SECRET}' WHERE id = 1", "SAVEPOINT s1",
+            "DELETE FROM orders", "SELECT id FROM users"]
     return behind_transaction(connect, held, "UPDATE stock SET n = n + 1 WHERE id = 1")
 
 

@@ -27,8 +27,9 @@ from ScriptHarness.server import install_database, server_command
 BINARY = os.environ["DDBNODE"]
 ROWS_MAX = 500_000
 SERVER_IDS = itertools.count(900)
-ACCOUNTS = ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, pad LONGTEXT)", "CREATE USER app@localhost", "GRANT ALL ON d.* TO app@localhost",
-            "CREATE USER reader@localhost IDENTIFIED BY 'secret'", "GRANT SELECT, REPLICATION SLAVE, BINLOG MONITOR ON *.* TO reader@localhost"]
+ACCOUNTS = ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, pad LONGTEXT)", "CREATE USER app@localhost",
+            "GRANT ALL ON d.* TO app@localhost", "CREATE USER reader@localhost IDENTIFIED BY 'secret'",
+            "GRANT SELECT, REPLICATION SLAVE, BINLOG MONITOR ON *.* TO reader@localhost"]
 
 
 def query(port: int, *statements: str, user: str = "reader") -> list[tuple[Any, ...]]:
@@ -86,12 +87,13 @@ def stock_replica(home: Path, gateway: Node) -> Iterator[int]:
     data, port = home / "replica", free_port(PORTS, (0,))
     install_database(data, "--auth-root-authentication-method=normal")
     options = {"datadir": data, "tmpdir": data, "socket": home / "replica.sock", "user": getpass.getuser(), "server_id": 800}
-    server = spawn(home / "replica.log", server_command(port, **options, gtid_strict_mode=1, slave_compressed_protocol=1))
+    server = spawn(home / "replica.log", server_command(port, (), **options, gtid_strict_mode=1, slave_compressed_protocol=1))
     try:
         wait("the replica starts", lambda: query(port, "SELECT 1", user="root"))
         source = f"master_host='127.0.0.1', master_port={gateway.mysql_port}, master_user='reader', master_password='secret'"
         query(port, *ACCOUNTS[:2], f"SET GLOBAL gtid_slave_pos='{position(gateway)}'",
-              f"CHANGE MASTER TO {source}, master_use_gtid=slave_pos, master_heartbeat_period=0.2, master_connect_retry=1", "START SLAVE", user="root")
+              f"CHANGE MASTER TO {source}, master_use_gtid=slave_pos, master_heartbeat_period=0.2, master_connect_retry=1",
+              "START SLAVE", user="root")
         yield port
     finally:
         stop([server], signal.SIGKILL)
@@ -108,6 +110,11 @@ def write(gateway: Node, is_over: threading.Event) -> None:
                 return
 
 
+def await_further(rows: list[int]) -> None:
+    before = len(rows)
+    wait("the reader gets further rows", lambda: len(rows) > before + 100)
+
+
 def check_changes_of_master(nodes: Cluster, gateway: Node, kills: int, switchovers: int) -> int:
     """Returns the number of rows."""
     seen: list[int] = []
@@ -118,7 +125,7 @@ def check_changes_of_master(nodes: Cluster, gateway: Node, kills: int, switchove
         reader.start()
         writer.start()
         for by_kill in [True] * kills + [False] * switchovers:
-            wait("the reader gets further rows", lambda before=len(seen): len(seen) > before + 100)  # type: ignore[misc]
+            await_further(seen)
             change_master(nodes, by_kill)
         require(writer.is_alive(), "the writer has failed")
         is_over.set()

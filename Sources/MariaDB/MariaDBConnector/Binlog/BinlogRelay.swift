@@ -47,6 +47,8 @@ package final class BinlogRelay: ChannelHandler {
             case .success(let connection):
                 let channel = connection.handOver(to: this)
                 this.channel = channel
+                // The database closes the connection behind the last event, unless the reader waits for more.
+                channel.keepsInputAfterHangUp = true
                 guard !request.registration.isEmpty else { return this.beginDump() }
                 channel.write(PacketWriter.framed(request.registration, sequence: 0))
             }

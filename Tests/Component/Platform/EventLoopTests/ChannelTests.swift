@@ -152,9 +152,16 @@ struct ChannelTests {
         try await until("the end") { wire.recorder.ends == [.closedByPeer] }
     }
 
-    @Test func `what came during a pause is heard after it, even from a peer that is gone`() async throws {
-        let wire = try await Wire.open()
-        try await onLoop { _ in wire.channel.pauseReading() }
+    /// Only a Unix socket reports the peer's close as a hang-up.
+    @Test(arguments: [false, true])
+    func `what came during a pause is heard after it, even from a peer that is gone`(isUnixSocket: Bool) async throws {
+        var pair: [Int32] = [-1, -1]
+        if isUnixSocket { try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &pair) == 0) }
+        let wire = isUnixSocket ? try await Wire.start(pair[0], pair[1]) : try await Wire.open()
+        try await onLoop { _ in
+            wire.channel.keepsInputAfterHangUp = isUnixSocket
+            wire.channel.pauseReading()
+        }
         await wire.send(pattern(5000))
         close(wire.peer)
         // Long enough for an event, were one still asked for.

@@ -47,7 +47,7 @@ struct Wire: Sendable {
         return try await start(near, far)
     }
 
-    private static func start(_ near: Int32, _ far: Int32) async throws -> Wire {
+    static func start(_ near: Int32, _ far: Int32) async throws -> Wire {
         let recorder = Recorder()
         let channel = try await onLoop { loop in
             let channel = Channel(loop, near)
