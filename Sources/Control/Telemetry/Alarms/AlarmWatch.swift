@@ -68,8 +68,11 @@ package struct AlarmWatch: Sendable {
             case (let seen?, let known?):
                 absentSinceMs[key] = nil
                 guard abs(unixMs - known.announcedAtUnixMs) >= Self.reminderMs else { continue }
-                raised[key] = Raised(alarm: seen.alarm, announcedAtUnixMs: unixMs)
-                messages.append(seen.alarm)
+                // The kind stays, because a receiver may pair the recovery with the first message by it.
+                var reminder: Alarm = known.alarm
+                reminder.text = seen.alarm.text
+                raised[key] = Raised(alarm: reminder, announcedAtUnixMs: unixMs)
+                messages.append(reminder)
             case (nil, let known?):
                 // A node that does not answer cannot say that its problem is over.
                 guard present[known.alarm.subject]?.alarm.kind != .nodeUnreachable else { continue }

@@ -115,6 +115,16 @@ import Testing
         #expect(states == [.recovered])
     }
 
+    @Test func `an alarm keeps its kind until its recovery`() {
+        var watch = AlarmWatch()
+        let days: [[ProblemKind]] = [[.nodeUnreachable], [.databaseDown], []]
+        let kinds = days.enumerated().flatMap { day, kinds in
+            let seen = kinds.map { AlarmWatch.Observation(Alarm(HealthProblem($0, "It is so."), of: "node 2")) }
+            return watch.check(seen, delayMs: 0, nowMs: 0, unixMs: day * AlarmWatch.reminderMs).map(\.kind)
+        }
+        #expect(kinds == [.nodeUnreachable, .nodeUnreachable, .nodeUnreachable])
+    }
+
     @Test func `the problem of a node that falls silent is not over`() {
         var watch = AlarmWatch()
         let states = [ProblemKind.diskLow, .nodeUnreachable].flatMap { kind in
