@@ -321,7 +321,10 @@ let product: [Target] = [
             "StatementGate", "SystemIO",
         ]
     ),
-    module("Sources/MariaDB/SeriesCheck", ["AdminAPI", "BlockingClient", "ClusterModel", "MariaDBServer", "SystemIO"]),
+    module(
+        "Sources/MariaDB/SeriesCheck",
+        ["AdminAPI", "BlockingClient", "ClusterModel", "MariaDBServer", "StatementGate", "SystemIO"]
+    ),
     pure("Sources/MariaDB/SchemaCatalog", ["ClusterModel", "StatementGate"]),
     pure("Sources/MariaDB/ImportMachine", ["AdminAPI", "ClusterModel"]),
     module(

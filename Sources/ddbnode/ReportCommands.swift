@@ -92,7 +92,7 @@ struct TopCommand: ParsableCommand {
             if let since {
                 try TopClient(client, terminal).showPeriod(since: since, until: end)
             } else {
-                try TopClient(client, terminal).showPresent()
+                try TopClient(client, terminal).showPresent(at: node)
             }
             return 0
         }

@@ -20,8 +20,11 @@ enum FullScreen {
     /// Replaces what the terminal shows with as many of the lines as fit.
     static func fill(with lines: [String]) {
         guard let (rows, columns) = size else { return }
-        let shown: [String] = lines.prefix(rows - 1).map { printableLine($0).prefix(columns - 1) + "\u{1B}[K\n" }
-        try? FileIO.write(Array(("\u{1B}[H" + shown.joined() + "\u{1B}[J").utf8), to: STDOUT_FILENO)
+        let fitting: [String] =
+            lines.count < rows ? lines : lines.prefix(rows - 2) + ["\(lines.count - rows + 2) more lines do not fit."]
+        let shown: [String] = fitting.map { printableLine($0).prefix(columns - 1) + "\u{1B}[K\n" }
+        // The terminal must not wrap a line of wide characters.
+        try? FileIO.write(Array(("\u{1B}[?7l\u{1B}[H" + shown.joined() + "\u{1B}[J\u{1B}[?7h").utf8), to: STDOUT_FILENO)
     }
 
     /// Returns whether q was pressed. The terminal has its own settings again when this returns or raises a signal.

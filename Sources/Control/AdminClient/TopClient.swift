@@ -33,21 +33,27 @@ package struct TopClient {
         terminal.result(TopScreen.lines(report, width: FullScreen.width), json: report.json)
     }
 
-    private func present() throws(CommandFailure) -> (lines: [String], json: JSON) {
+    private func present(at node: NodeEndpoint?) throws(CommandFailure) -> (lines: [String], json: JSON) {
         guard case .sessions(let rows, let gaps) = try send(.sessions) else {
             throw CommandFailure("the node's reply is malformed")
         }
-        return (TopScreen.lines(rows, gaps: gaps, width: FullScreen.width), rows.json(gaps: gaps))
+        let isBrief: Bool = isatty(STDOUT_FILENO) == 1
+        // A name with other characters would need quotes in a shell.
+        let name: String? = node.map(\.description).map { $0.contains(/[^\w.:\/-]/) ? "<node>" : $0 }
+        return (
+            TopScreen.lines(rows, gaps: gaps, width: FullScreen.width, isBrief: isBrief, node: name),
+            rows.json(gaps: gaps)
+        )
     }
 
     /// On a terminal, this runs until the operator presses q.
-    package func showPresent() throws(CommandFailure) {
-        var (lines, json): ([String], JSON) = try present()
+    package func showPresent(at node: NodeEndpoint?) throws(CommandFailure) {
+        var (lines, json): ([String], JSON) = try present(at: node)
         guard !terminal.printsJSON, isatty(STDOUT_FILENO) == 1 else { return terminal.result(lines, json: json) }
         while true {
             FullScreen.fill(with: ["\(Moment.now.text). Press q to quit.", ""] + lines)
             if FullScreen.awaitQuitKey(milliseconds: Self.refreshMs) { return }
-            do throws(CommandFailure) { (lines, json) = try present() } catch { lines = [error.message] }
+            do throws(CommandFailure) { (lines, json) = try present(at: node) } catch { lines = [error.message] }
         }
     }
 }

@@ -4,6 +4,7 @@ package import Telemetry
 /// The text of `ddbnode top`.
 package enum TopScreen {
     private static let statementsMax: Int = 12
+    private static let briefStatementsMax: Int = 4
     private static let explanations: [WaitCause: String] = [
         .quorum: "Commits waited for a slave to store them. The slaves' disks or the network were slow.",
         .pool: "All connections of pool.connectionsMax were in use. The statements that were running held them.",
@@ -17,8 +18,13 @@ package enum TopScreen {
         return (value >= 10 ? "\(Int(value.rounded()))" : "\((value * 10).rounded() / 10)") + " " + unit
     }
 
-    /// - Parameter width: the number of characters in a line, or nil for no limit.
-    package static func lines(_ rows: [SessionActivity], gaps: [String], width: Int?) -> [String] {
+    /// - Parameters:
+    ///   - width: the number of characters in a line, or nil for no limit.
+    ///   - isBrief: whether the lines must fit on a screen.
+    ///   - node: the one that the operator has named.
+    package static func lines(_ rows: [SessionActivity], gaps: [String], width: Int?, isBrief: Bool, node: String?)
+        -> [String]
+    {
         let page: TopPage = TopPage(width: width)
         guard !rows.isEmpty else {
             return page.wrapped(["No statement is running, and no transaction is open."] + gaps)
@@ -34,12 +40,18 @@ package enum TopScreen {
             ]
             return TopPage.Entry(cells: cells, key: row.key)
         }
-        return rows.rootBlockers.flatMap { lines(of: $0, blocking: $1, on: page) }
+        return rows.rootBlockers.flatMap { lines(of: $0, blocking: $1, on: page, isBrief: isBrief, node: node) }
             + page.table(["NODE", "SESSION", "USER", "FROM", "STATE", "FOR", "BLOCKED BY"], entries)
             + page.wrapped(gaps)
     }
 
-    private static func lines(of blocker: SessionActivity, blocking waiters: [SessionActivity], on page: TopPage)
+    private static func lines(
+        of blocker: SessionActivity,
+        blocking waiters: [SessionActivity],
+        on page: TopPage,
+        isBrief: Bool,
+        node: String?
+    )
         -> [String]
     {
         let count: String = waiters.count == 1 ? "1 statement" : "\(waiters.count) statements"
@@ -47,15 +59,20 @@ package enum TopScreen {
         let certainty: String = waiters.allSatisfy(\.isBlockerGuessed) ? "probably " : ""
         let held: [SessionActivity.HeldStatement] = blocker.heldStatements ?? []
         let suspects: [SessionActivity.HeldStatement] = held.filter(\.isSuspect)
+        let shown: [SessionActivity.HeldStatement] =
+            isBrief && held.count > briefStatementsMax
+            ? (suspects.isEmpty ? held : suspects).suffix(briefStatementsMax) : held
+        let omission: [String] =
+            shown.count == held.count ? [] : ["    ddbnode top | less shows \(held.count - shown.count) more."]
         // The description has the only statement already. The command must stay on the screen, so it comes first.
         let list: [String] =
             held.count < 2
             ? []
             : ["  Its statements were these" + (suspects.isEmpty ? ":" : ", and * can have taken the lock:")]
-                + held.flatMap { page.statement($0.text, after: $0.isSuspect ? "  * " : "    ") }
+                + shown.flatMap { page.statement($0.text, after: $0.isSuspect ? "  * " : "    ") } + omission
         let summary: [String] = [
             "On node \(blocker.node), \(blocker.name) \(certainty)blocks \(count), the oldest for \(wait).",
-            "  It is \(blocker.blockerDescription)", "  To end it, run \(blocker.killCommand)",
+            "  It is \(blocker.blockerDescription)", "  To end it, run \(blocker.killCommand(at: node))",
         ]
         return page.wrapped(summary) + list + [""]
     }

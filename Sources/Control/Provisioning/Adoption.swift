@@ -145,7 +145,7 @@ package struct Adoption {
                 )
             }
         } catch {
-            let problem: String = "the triggers, routines and events cannot be checked: \(error)"
+            let problem: String = "the stored programs cannot be checked: \(error)"
             guard isForced else { throw CommandFailure("\(problem); nothing was changed, and --force goes on") }
             terminal.warn(problem)
         }

@@ -3,7 +3,10 @@ import ClusterModel
 
 extension BlockingConnection {
     /// Parses a statement without running it. Errors about missing objects do not count.
-    package func syntaxError(in sql: [UInt8], characterSet: String = "utf8mb4") throws(OperationFailure)
+    ///
+    /// - Parameter variables: those whose absence counts too.
+    package func syntaxError(in sql: [UInt8], characterSet: String = "utf8mb4", missing variables: Set<String> = [])
+        throws(OperationFailure)
         -> OperationFailure?
     {
         // These are a syntax error, and an unknown parser, collation, data type or privilege.
@@ -15,7 +18,9 @@ extension BlockingConnection {
             )
         } catch {
             if error.isTransient { throw error }
-            return numbers.contains(error.number) ? error : nil
+            let lacksVariable: Bool =
+                error.number == 1193 && variables.contains { error.description.lowercased().contains("'\($0)'") }
+            return numbers.contains(error.number) || lacksVariable ? error : nil
         }
         return nil
     }

@@ -1,4 +1,4 @@
-import StatementGate
+package import StatementGate
 
 /// A name, a string, a word or one other byte of a statement that a server has printed, with the blanks before it.
 ///
@@ -31,13 +31,13 @@ package struct DDLToken: Equatable, Sendable {
     package static func split(_ text: String, depth: Int = 0) -> [DDLToken] { split(Array(text.utf8), depth: depth) }
 
     package static func split(_ bytes: [UInt8], depth: Int = 0) -> [DDLToken] {
-        split(bytes, depth: depth, hasDoubleQuotes: false) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
+        split(bytes, depth: depth, writtenIn: nil) { $0.firstIndex { $0 != 0x20 && $0 != 0x0A } }
     }
 
     /// Splits text that a client has written, whose comments count as blanks. The server stores no marks of executable
     /// comments.
-    package static func split(written bytes: [UInt8]) -> [DDLToken] {
-        split(bytes, depth: 0, hasDoubleQuotes: true, startOfToken: startAfterComments)
+    package static func split(written bytes: [UInt8], mode: LexicalMode = .standard) -> [DDLToken] {
+        split(bytes, depth: 0, writtenIn: mode, startOfToken: startAfterComments)
     }
 
     private static func startAfterComments(in text: ArraySlice<UInt8>) -> Int? {
@@ -60,7 +60,7 @@ package struct DDLToken: Equatable, Sendable {
     private static func split(
         _ bytes: [UInt8],
         depth outer: Int,
-        hasDoubleQuotes: Bool,
+        writtenIn mode: LexicalMode?,
         startOfToken: (ArraySlice<UInt8>) -> Int?
     )
         -> [DDLToken]
@@ -69,7 +69,7 @@ package struct DDLToken: Equatable, Sendable {
         var depth: Int = outer
         var index: Int = 0
         while let start = startOfToken(bytes[index...]) {
-            let end: Int = endOfPrintedToken(at: start, in: bytes, hasDoubleQuotes: hasDoubleQuotes)
+            let end: Int = endOfPrintedToken(at: start, in: bytes, writtenIn: mode)
             if bytes[start] == UInt8(ascii: ")") { depth -= 1 }
             tokens.append(DDLToken(blanks: Array(bytes[index..<start]), bytes: Array(bytes[start..<end]), depth: depth))
             if bytes[start] == UInt8(ascii: "(") { depth += 1 }

@@ -33,7 +33,8 @@ package struct SeriesCheck {
                         .obstacle,
                         check: "series-program",
                         message: "MariaDB \(target) cannot parse the \(program.label)\(effect): \(reason).",
-                        fix: "Create it again on MariaDB \(former), with backticks around names that are reserved now."
+                        fix:
+                            "Create it again on MariaDB \(former), with backticks around a reserved name, or without a removed variable."
                     )
                 )
             }
@@ -68,22 +69,37 @@ package struct SeriesCheck {
     }
 
     private func refusal(of program: StoredProgram) throws(OperationFailure) -> String? {
-        guard let server else { return reservedWord(in: program).map { "\($0) is a reserved word there" } }
+        // A server parses the body of a package only if it has the package.
+        guard let server, program.kind != .packageBody else { return knownRefusal(of: program) }
         let mode: String = UInt64(program.sqlMode).map(String.init) ?? Quoting.stringLiteral(program.sqlMode)
         try server.run("SET SESSION sql_mode=\(mode)")
-        return try server.syntaxError(in: program.sql, characterSet: program.characterSet).map { error in
+        return try server.syntaxError(
+            in: program.sql,
+            characterSet: program.characterSet,
+            missing: known.removedVariables
+        ).map { error in
             let place: Substring? = error.description.firstMatch(of: /near '(.{0,40})/)?.1
             return place.map { "the syntax is wrong near '\($0.prefix { $0 != "'" })'" } ?? error.description
         }
     }
 
-    /// Any word is a name beside a dot, or after the sign of a variable.
-    private func reservedWord(in program: StoredProgram) -> String? {
-        let words: [String] = [""] + DDLToken.split(written: program.sql).map(\.word) + [""]
-        let reserved: Set<String> = known.reservedWords
-        return words.indices.dropFirst().dropLast().first {
-            reserved.contains(words[$0]) && ![".", "@"].contains(words[$0 - 1]) && words[$0 + 1] != "."
-        }.map { words[$0] }
+    private func knownRefusal(of program: StoredProgram) -> String? {
+        let words: [String] = ["", ""] + program.tokens.map(\.word) + [""]
+        let scopes: Set<String> = ["session", "global", "local"]
+        let known: ServerSeries.Additions = known
+        for index in words.indices.dropFirst(2).dropLast() {
+            let word: String = words[index]
+            let before: String = words[index - 1]
+            // Any word is a name beside a dot, in brackets, or after the sign of a variable.
+            if known.reservedWords.contains(word), ![".", "@", "["].contains(before), words[index + 1] != "." {
+                return "\(word) is a reserved word there"
+            }
+            let hasScope: Bool = scopes.contains(before == "." ? words[index - 2] : before)
+            if known.removedVariables.contains(word), hasScope || before == "@" && words[index - 2] == "@" {
+                return "it lacks the variable \(word)"
+            }
+        }
+        return nil
     }
 
     private func isBuiltIn(_ name: String) throws(OperationFailure) -> Bool {

@@ -1,12 +1,14 @@
 import AdminAPI
 package import BlockingClient
 import ClusterModel
+import StatementGate
 import SystemIO
 
-/// A trigger, a routine or an event. The server keeps the text that its author wrote, and parses that again at each
-/// use, whereas it keeps tables and views with quoted names.
+/// A trigger, a routine, an event or a view. The server parses its text again at each use, and quotes none of its
+/// names, or in a view not all.
 package struct StoredProgram: Sendable {
-    private static let triggerFileBytesMax: Int = 64 << 20
+    private static let fileBytesMax: Int = 64 << 20
+    private static let viewFileStart: [UInt8] = Array("TYPE=VIEW\n".utf8)
 
     let kind: Definition.Kind
     let name: QualifiedName
@@ -16,11 +18,19 @@ package struct StoredProgram: Sendable {
     /// A statement that would create the program.
     let sql: [UInt8]
 
+    var tokens: [DDLToken] {
+        var mode: LexicalMode =
+            UInt64(sqlMode).map { LexicalMode(sqlModeBits: $0, clientCollationID: nil) }
+            ?? LexicalMode(sqlMode: sqlMode)
+        mode.charset = ClientCharset(parsing: characterSet)
+        return DDLToken.split(written: sql, mode: mode)
+    }
+
     var label: String { "\(kind.rawValue.lowercased()) \(name.quoted)" }
 
     /// Reads the programs of a server that runs the series for which they were written.
     package static func all(on server: BlockingConnection) throws(OperationFailure) -> [StoredProgram] {
-        try Definition.all(on: server) { $0.kind.isProgram && $0.kind != .view }.map {
+        try Definition.all(on: server) { $0.kind.isProgram }.map {
             StoredProgram(
                 kind: $0.kind,
                 name: $0.qualifiedName,
@@ -37,7 +47,7 @@ package struct StoredProgram: Sendable {
     package static func all(in datadir: String, tablesIn database: String, on server: BlockingConnection)
         throws(OperationFailure) -> [StoredProgram]
     {
-        try triggers(in: datadir, on: server) + routinesAndEvents(in: database, on: server)
+        try triggersAndViews(in: datadir, on: server) + routinesAndEvents(in: database, on: server)
     }
 
     private static func routinesAndEvents(in database: String, on server: BlockingConnection) throws(OperationFailure)
@@ -65,27 +75,50 @@ package struct StoredProgram: Sendable {
         }
     }
 
-    // MARK: Triggers
+    // MARK: Triggers and views
 
-    private static func triggers(in datadir: String, on server: BlockingConnection) throws(OperationFailure)
+    private static func triggersAndViews(in datadir: String, on server: BlockingConnection) throws(OperationFailure)
         -> [StoredProgram]
     {
+        func decoded(_ name: some StringProtocol) throws(OperationFailure) -> String {
+            let literal: String = Quoting.stringLiteral(String(name))
+            return try server.textValue("SELECT CONVERT(CONVERT(BINARY \(literal) USING filename) USING utf8mb4)")
+        }
         var all: [StoredProgram] = []
         for directory in try names(in: datadir)
-        where directory != "sys" && FileTree.isDirectory("\(datadir)/\(directory)") {
-            let files: [String] = ((try? names(in: "\(datadir)/\(directory)")) ?? []).filter { $0.hasSuffix(".TRG") }
-            guard !files.isEmpty else { continue }
-            let database: String = try server.textValue(
-                "SELECT CONVERT(CONVERT(BINARY \(Quoting.stringLiteral(directory)) USING filename) USING utf8mb4)"
-            )
-            for file in files {
-                let bytes: [UInt8]? = try OperationFailure.catching { () throws(SystemError) in
-                    try FileIO.readAll("\(datadir)/\(directory)/\(file)", bytesMax: triggerFileBytesMax)
+        where !["mysql", "sys"].contains(directory) && FileTree.isDirectory("\(datadir)/\(directory)") {
+            for file in (try? names(in: "\(datadir)/\(directory)")) ?? [] {
+                let path: String = "\(datadir)/\(directory)/\(file)"
+                guard file.hasSuffix(".TRG") || file.hasSuffix(".frm") else { continue }
+                let bytes: [UInt8] = try OperationFailure.catching { () throws(SystemError) in
+                    try FileIO.readAll(path, bytesMax: fileBytesMax) ?? []
                 }
-                all += triggers(inFile: bytes ?? [], of: database)
+                if file.hasSuffix(".TRG") {
+                    all += triggers(inFile: bytes, of: try decoded(directory))
+                } else if bytes.starts(with: viewFileStart) {
+                    let name: String = try decoded(file.dropLast(".frm".count))
+                    all.append(view(inFile: bytes, QualifiedName(database: try decoded(directory), table: name)))
+                }
             }
         }
         return all
+    }
+
+    private static func view(inFile bytes: [UInt8], _ name: QualifiedName) -> StoredProgram {
+        let quote: [UInt8] = [UInt8(ascii: "'")]
+        let query: [UInt8] = strings(in: quote + line("query", in: bytes) + quote).first ?? []
+        let characterSet: String = String(decoding: line("client_cs_name", in: bytes), as: UTF8.self)
+        return StoredProgram(
+            kind: .view,
+            name: name,
+            sqlMode: "",
+            characterSet: characterSet.isEmpty ? "utf8mb4" : characterSet,
+            sql: Array("CREATE VIEW v AS ".utf8) + query
+        )
+    }
+
+    private static func line(_ key: String, in file: [UInt8]) -> ArraySlice<UInt8> {
+        file.split(separator: 0x0A).first { $0.starts(with: "\(key)=".utf8) }?.dropFirst(key.utf8.count + 1) ?? []
     }
 
     private static func names(in directory: String) throws(OperationFailure) -> [String] {
@@ -94,9 +127,7 @@ package struct StoredProgram: Sendable {
 
     /// Each line of the file is a key, and a value for each of a table's triggers.
     static func triggers(inFile bytes: [UInt8], of database: String) -> [StoredProgram] {
-        func line(_ key: String) -> ArraySlice<UInt8> {
-            bytes.split(separator: 0x0A).first { $0.starts(with: "\(key)=".utf8) }?.dropFirst(key.utf8.count + 1) ?? []
-        }
+        func line(_ key: String) -> ArraySlice<UInt8> { Self.line(key, in: bytes) }
         let modes: [Substring] = String(decoding: line("sql_modes"), as: UTF8.self).split(separator: " ")
         let characterSets: [String] = strings(in: line("client_cs_names")).map { String(decoding: $0, as: UTF8.self) }
         return strings(in: line("triggers")).enumerated().map { index, sql in

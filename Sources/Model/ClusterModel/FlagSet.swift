@@ -21,7 +21,7 @@ package struct FlagSet: Sendable {
     /// - Parameter printed: the value of the server that is to get this one.
     package func limited(toFlagsOf printed: String) -> FlagSet {
         let known: Set<String> = Set(FlagSet(printed).items.map(\.flag))
-        return filter(known.contains)
+        return filter { known.contains($0) || $0 == "default" }
     }
 
     private func filter(_ isKept: (String) -> Bool) -> FlagSet {

@@ -230,7 +230,8 @@ extension SettingsDraft {
         ]
         settings.database.options = stack.reduce([]) { lower, layer in
             let last: [String: DatabaseOption] = Dictionary(layer.0.map { ($0.plainName, $0) }) { $1 }
-            return lower.filter { last[$0.plainName] == nil }
+            // The server combines the flags of several such options.
+            return lower.filter { last[$0.plainName] == nil || FlagSet.variableNames.contains($0.plainName) }
                 + layer.0.filter { last[$0.plainName] == $0 || DatabaseOption.additiveNames.contains($0.plainName) }
         }
         for (options, origin) in stack {

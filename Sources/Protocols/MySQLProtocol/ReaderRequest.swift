@@ -23,11 +23,13 @@ package struct ReaderRequest: Equatable, Sendable {
     }()
 
     private static let gtidCapability: Int = 4
-    private static let flagsOffset: Int = 5, fileOffset: Int = 11
+    private static let flagsOffset: Int = 5, serverIDOffset: Int = 7, fileOffset: Int = 11
     private static let annotationsFlag: UInt8 = 0x02
+    /// The first of 256 server IDs that stand in for others. A node's own readers have its members' IDs, or higher ones.
+    private static let substituteIDs: UInt32 = 0xffff_fb00
 
     /// The payload of COM_BINLOG_DUMP.
-    package let command: [UInt8]
+    private let command: [UInt8]
     /// The payload of COM_REGISTER_SLAVE. It is empty if the client has sent none.
     package let registration: [UInt8]
     private var values: [Variable: String] = [:]
@@ -60,7 +62,19 @@ package struct ReaderRequest: Equatable, Sendable {
         }
     }
 
-    package var serverID: UInt32 { registration.dropFirst().prefix(4).reversed().reduce(0) { $0 << 8 | UInt32($1) } }
+    package var serverID: UInt32 {
+        command.dropFirst(Self.serverIDOffset).prefix(4).reversed().reduce(0) { $0 << 8 | UInt32($1) }
+    }
+
+    /// The command for the database. That ends any other dump with the same server ID, so a reader never gets one of
+    /// the IDs under which a node reads.
+    package var databaseCommand: [UInt8] {
+        let isNodes: Bool = (1...NodeID.max.rawValue).contains(serverID) || serverID >= Self.substituteIDs
+        guard isNodes, command.count >= Self.fileOffset else { return command }
+        var substitute: [UInt8] = []
+        substitute.append(littleEndian: Self.substituteIDs | serverID & 0xff)
+        return command[..<Self.serverIDOffset] + substitute + command[Self.fileOffset...]
+    }
 
     package var wantsAnnotations: Bool {
         command.count > Self.flagsOffset && command[Self.flagsOffset] & Self.annotationsFlag != 0

@@ -26,7 +26,8 @@ from ScriptHarness.server import install_database, server_command
 
 BINARY = os.environ["DDBNODE"]
 ROWS_MAX = 500_000
-SERVER_IDS = itertools.count(900)
+# The first reader and the replica have the IDs of nodes.
+SERVER_IDS = itertools.chain([2], itertools.count(900))
 ACCOUNTS = ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, pad LONGTEXT)", "CREATE USER app@localhost",
             "GRANT ALL ON d.* TO app@localhost", "CREATE USER reader@localhost IDENTIFIED BY 'secret'",
             "GRANT SELECT, REPLICATION SLAVE, BINLOG MONITOR ON *.* TO reader@localhost"]
@@ -86,7 +87,7 @@ def stock_replica(home: Path, gateway: Node) -> Iterator[int]:
     """Yields its port."""
     data, port = home / "replica", free_port(PORTS, (0,))
     install_database(data, "--auth-root-authentication-method=normal")
-    options = {"datadir": data, "tmpdir": data, "socket": home / "replica.sock", "user": getpass.getuser(), "server_id": 800}
+    options = {"datadir": data, "tmpdir": data, "socket": home / "replica.sock", "user": getpass.getuser(), "server_id": 3}
     server = spawn(home / "replica.log", server_command(port, (), **options, gtid_strict_mode=1, slave_compressed_protocol=1))
     try:
         wait("the replica starts", lambda: query(port, "SELECT 1", user="root"))
@@ -155,6 +156,11 @@ def check_file_and_offset(nodes: Cluster, gateway: Node) -> None:
     require(rows_after("binlog.000001", 4) == ([], 1236), "a name that any node may have was served")
 
 
+def check_unknown_gtid(gateway: Node) -> None:
+    """The database finds out only after the dump has begun."""
+    require(read_to_end(by_gtid(gateway, "0-1-0", blocking=False), []) == 1236, "a GTID that has never existed gives no error")
+
+
 def check_privilege(gateway: Node) -> None:
     login = ["--no-defaults", "-R", "-h127.0.0.1", f"-P{gateway.mysql_port}", query(gateway.mysql_port, "SHOW MASTER STATUS")[0][0]]
     output("mariadb-binlog", *login, "-ureader", "-psecret")
@@ -203,6 +209,7 @@ def main(kills: int, switchovers: int) -> None:
         wait("the gateway serves", lambda: position(gateway))
         count = check_changes_of_master(nodes, gateway, kills, switchovers)
         check_file_and_offset(nodes, gateway)
+        check_unknown_gtid(gateway)
         check_privilege(gateway)
         check_large_transaction(nodes, gateway)
         check_stop(gateway)

@@ -26,9 +26,12 @@ HARMLESS = [
     "BEGIN DECLARE CONTINUE HANDLER FOR NOT FOUND RETURN n; LOOP FETCH GROUP NEXT ROW; END LOOP; END",
     "SET sql_mode = 'ANSI_QUOTES'", 'CREATE PROCEDURE ansi() SELECT "vector" FROM t',
     "SET sql_mode = 'ORACLE'", "CREATE PACKAGE pack AS FUNCTION one RETURN INT; END",
-    "CREATE PACKAGE BODY pack AS FUNCTION one RETURN INT AS BEGIN RETURN 1; END; END", "SET sql_mode = DEFAULT"]
+    "CREATE PACKAGE BODY pack AS FUNCTION one RETURN INT AS BEGIN RETURN 1; END; END", "SET sql_mode = 'NO_BACKSLASH_ESCAPES'",
+    r"CREATE PROCEDURE slash() SELECT '\', ' vector '", "SET sql_mode = DEFAULT", "CREATE VIEW plain AS SELECT vector FROM t"]
 BROKEN = {"trigger added": "CREATE TRIGGER added AFTER INSERT ON t FOR EACH ROW UPDATE other SET vector = 1",
-          "event nightly": "CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO UPDATE t SET vector = 1"}
+          "event nightly": "CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO UPDATE t SET vector = 1",
+          "view common": "CREATE VIEW common AS WITH vector AS (SELECT i FROM t) SELECT i FROM vector",
+          "procedure removed": "CREATE PROCEDURE removed() SELECT @@innodb_defragment"}
 # Each variable has the value that is set, and the one that the server then prints.
 NEWER_DEFAULTS = {"histogram_type": ("JSON_HB", "JSON_HB"), "character_set_collations": ("utf8mb4=uca1400_ai_ci", "utf8mb4=utf8mb4_uca1400_ai_ci"),
                   "innodb_snapshot_isolation": ("ON", "1"), "optimizer_switch": ("cset_narrowing=on,rowid_filter=off", "cset_narrowing=on"),
@@ -66,6 +69,7 @@ def named(node: Node, method: str) -> dict[str, set[str]]:
 def observed(client: Client, procedures: list[str]) -> dict[str, set[str]]:
     functions = [name for name, in client.rows("SELECT name FROM mysql.proc WHERE db = 'd' AND body = 'RETURN 77'")]
     require(client.run("INSERT INTO t VALUES (1, '')").error == SYNTAX_ERROR, "the trigger still works")
+    require(client.run("SELECT * FROM common").error and client.run("CALL removed()").error, "the view or the procedure still works")
     return {"series-program": {f"procedure {name}" for name in procedures if client.run(f"CALL {name}()").error == UNLOADABLE} | set(BROKEN),
             "series-function": {f"function {name}" for name in functions if client.run(f"SELECT `{name}`() INTO @result").error
                                 or client.value("SELECT @result") != "77"},
@@ -83,6 +87,10 @@ def take_newer_defaults(node: Node) -> None:
     for name, (value, _) in NEWER_DEFAULTS.items():
         output(node.binary, "config", "set", node.data, f"database.options.{name}", value)
     wait("the collations change without a restart", lambda: "uca1400" in node.run_by_driver("SELECT @@GLOBAL.character_set_collations"))
+    output(node.binary, "config", "unset", node.data, "database.options.optimizer_switch")
+    wait("the kept flag returns", lambda: "sargable_casefold=off" in node.run_by_driver("SELECT @@GLOBAL.optimizer_switch"))
+    require("cset_narrowing=off" in node.run_by_driver("SELECT @@GLOBAL.optimizer_switch"), "config unset has left a flag")
+    output(node.binary, "config", "set", node.data, "database.options.optimizer_switch", NEWER_DEFAULTS["optimizer_switch"][0])
     node.stop()
     node.start().wait_until_serving()
     for name, (_, printed) in NEWER_DEFAULTS.items():

@@ -12,7 +12,7 @@ package struct BlockingWatch: Sendable {
             return
                 """
                 \(who) has blocked \(waiterCount == 1 ? "a statement" : "\(waiterCount) statements") for \
-                \(durationMs / 1000) s: see ddbnode top, or end it with \(blocker.killCommand).
+                \(durationMs / 1000) s: see ddbnode top, or end it with \(blocker.killCommand()).
                 """
         }
     }

@@ -73,8 +73,8 @@ package struct SessionActivity: Equatable, Codable, Sendable {
         return idleKind + owner + (suspects.isEmpty ? ", whose last statement was \(text)" : ", which ran \(suspects)")
     }
 
-    package var killCommand: String {
-        if let session { return "ddbnode console -e '.kill \(session)'" }
+    package func killCommand(at address: String? = nil) -> String {
+        if let session { return "ddbnode console \(address.map { $0 + " " } ?? "")-e '.kill \(session)'" }
         return connection == 0
             ? "XA RECOVER, and then XA COMMIT or XA ROLLBACK"
             : "the statement KILL \(connection ?? 0) on the database's socket of node \(node)"
@@ -140,7 +140,7 @@ extension [SessionActivity] {
                     ("held_statements", .list((row.heldStatements ?? []).map(Self.json))),
                     ("progress_percent", .number(row.progressPercent)), ("blocked_by", .text(blocker(of: row)?.name)),
                     ("blocker_is_guessed", .boolean(row.isBlockerGuessed)),
-                    ("kill", .text(blocking.contains(row) ? row.killCommand : nil)),
+                    ("kill", .text(blocking.contains(row) ? row.killCommand() : nil)),
                 ])
             }
         )

@@ -1,3 +1,4 @@
+import ClusterModel
 import MariaDBServer
 package import NodeConfig
 import StatementGate
@@ -34,6 +35,11 @@ package struct LiveOptions: Equatable, Sendable {
         if !revisions.isEmpty {
             guard case .accepted(let found, _) = DatabaseOptionCheck(wanted) else { return nil }
             values = found.mapValues { ["TRUE": "ON", "FALSE": "OFF"][$0] ?? $0 }
+        }
+        // The help omits the last flags of a long list.
+        for name in FlagSet.variableNames where values[name] != nil {
+            let chosen: [String] = wanted.options.filter { $0.plainName == name }.map(\.value)
+            values[name] = FlagSet((["default"] + chosen).joined(separator: ",")).text
         }
         values[DatabaseOption.timeZone] = zoneName ?? wanted.options[DatabaseOption.timeZone] ?? "SYSTEM"
         let changed: [(String, Int)] = revisions.flatMap { option, revision in

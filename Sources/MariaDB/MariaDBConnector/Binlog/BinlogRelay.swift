@@ -36,7 +36,7 @@ package final class BinlogRelay: ChannelHandler {
     /// - Parameter target: uses the replica's own account, so the database checks its privileges.
     package init(_ loop: EventLoop, _ target: DatabaseTarget, _ request: ReaderRequest, for owner: any BinlogRelayOwner)
     {
-        self.dumpCommand = request.command
+        self.dumpCommand = request.databaseCommand
         self.owner = owner
         var target = target
         target.setupStatements += request.setupStatements

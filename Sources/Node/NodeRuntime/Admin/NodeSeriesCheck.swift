@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import ClusterConfig
 import ClusterModel
 import DataDirectory
 import Dispatch
@@ -19,6 +20,8 @@ struct NodeSeriesCheck: Sendable {
 
     private let former: ServerSeries, target: ServerSeries
     private let settings: DatabaseSettings
+    /// The settings lack those that the cluster has set since the node's start.
+    private let clusterOptionNames: [String]
     private let directory: String
     private let endpoint: BlockingConnection.Endpoint
     private let user: String, password: String
@@ -30,6 +33,9 @@ struct NodeSeriesCheck: Sendable {
         self.former = former
         self.target = target
         settings = context.settings.database
+        clusterOptionNames = context.clusterConfiguration.entries.compactMap {
+            $0.value.value == nil ? nil : ClusterKeys.option(in: $0.key)
+        }
         directory = context.directory.path
         endpoint =
             switch database.endpoint {
@@ -77,7 +83,9 @@ struct NodeSeriesCheck: Sendable {
     /// An option need not have a variable, so only those count that the node's database knows as one.
     private func chosenVariables(on own: BlockingConnection) throws(OperationFailure) -> [String] {
         let known: Set<String> = try target.additions(since: former).removedVariables.union(own.variables().keys)
-        let options: [String] = settings.options.map { DatabaseOption.variable(of: $0.plainName) }.filter(
+        let options: [String] = (settings.options.map(\.plainName) + clusterOptionNames).map(
+            DatabaseOption.variable(of:)
+        ).filter(
             known.contains
         )
         let plugins: [String] = try own.textColumn(

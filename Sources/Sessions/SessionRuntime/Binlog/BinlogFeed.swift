@@ -26,6 +26,8 @@ final class BinlogFeed: DumpReceiver {
     private var transactions: WholeTransactions?
     /// The time since which no dump has delivered anything, or nil while one does.
     private var waitsSinceMs: Int? = EventLoop.nowMs()
+    /// The position at which a database has last failed to go on.
+    private var failedAfter: Position?
     /// It is nil once the feed has ended.
     private var onEnd: ((ReplyError?) -> Void)?
 
@@ -50,7 +52,7 @@ final class BinlogFeed: DumpReceiver {
         guard isRemote else { return beginDump() }
         if let file = request.startFile, !BinlogNumbers.isUnique(file) {
             let advice: String = "read by GTID, or begin at a file that SHOW MASTER STATUS names now"
-            return end(.dumpFailure("several nodes may have a file with the name \(file.prefix(100)); \(advice)"))
+            return end(.dumpFailure("the file name '\(file.prefix(100))' does not identify one node's file; \(advice)"))
         }
         guard !scope.state.holdsLocks else {
             return end(.dumpFailure("end this session's transaction and release its locks before it reads the binlog"))
@@ -94,8 +96,12 @@ final class BinlogFeed: DumpReceiver {
         localDump.take()?.close()
         guard let sent = transactions, !sent.isFinished else { return end(error) }
         let hasDelivered: Bool = waitsSinceMs == nil
-        // The next dump repeats an error that lasts, before it has delivered anything.
-        if let error, !hasDelivered || error.code == .database(Self.replacedNumber) { return end(error) }
+        if let error {
+            // The next dump repeats an error that lasts, before it has delivered a transaction.
+            let isRepeated: Bool = failedAfter == sent.position
+            guard hasDelivered, !isRepeated, error.code != .database(Self.replacedNumber) else { return end(error) }
+            if error.code == .database(ReplyError.dumpFailureNumber) { failedAfter = sent.position }
+        }
         let sinceMs: Int = waitsSinceMs ?? EventLoop.nowMs()
         guard !sent.isWithinTransaction else { return breakOff(because: "the master's dump has ended") }
         guard EventLoop.nowMs() - sinceMs <= environment.masterWaitMs else {

@@ -2,6 +2,7 @@
 struct DigestTokens {
     /// So many hexadecimal digits in a name are a time, a random number or a UUID.
     private static let generatedDigitsMin: Int = 10
+    private static let uuidPrefixBytes: Int = 24
     private static let wordsBeforeValues: [String] = [
         "select", "where", "and", "or", "when", "then", "else", "between", "interval", "like",
     ]
@@ -92,7 +93,13 @@ struct DigestTokens {
         let generated: Slice<UnsafeRawBufferPointer>? = runs.first {
             $0.count >= Self.generatedDigitsMin && $0.contains(where: isDigit)
         }
-        return generated.map { Array(name[..<$0.startIndex]) + [placeholder] + name[$0.endIndex...] }
+        guard let generated else { return nil }
+        // A UUID may have underscores between its groups.
+        let groups: Slice<UnsafeRawBufferPointer> = name[..<generated.startIndex].suffix(Self.uuidPrefixBytes)
+        let isUUID: Bool =
+            groups.split(separator: UInt8(ascii: "_")).map { $0.count(where: isHexDigit) } == [8, 4, 4, 4]
+        return Array(name[..<(isUUID ? groups.startIndex : generated.startIndex)]) + [placeholder]
+            + name[generated.endIndex...]
     }
 
     private var isRollback: Bool {

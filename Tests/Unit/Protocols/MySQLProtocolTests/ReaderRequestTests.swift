@@ -25,6 +25,16 @@ struct ReaderRequestTests {
         #expect(request(file: "binlog.000001", start: "").startFile == nil)
     }
 
+    @Test func `a reader does not get the server ID of a node's own dump`() {
+        let ids: [UInt32] = [0, 1, 255, 256, 0xffff_fd00]
+        let given = ids.map { id in
+            let command = [0x12, 4, 0, 0, 0, 0, 0] + withUnsafeBytes(of: id.littleEndian, Array.init)
+            let rewritten = ReaderRequest(command: command, registration: []).databaseCommand
+            return ReaderRequest(command: rewritten, registration: []).serverID
+        }
+        #expect(given == [0, 0xffff_fb01, 0xffff_fbff, 256, 0xffff_fb00])
+    }
+
     @Test func `a resumed dump keeps the reader's other domains, and has checksums`() {
         var resumed = request(start: "7-7-7,0-1-5")
         resumed.resume(after: Position(GTID(domain: 0, server: 2, sequence: 8)))

@@ -35,6 +35,7 @@ import Testing
     @Test(arguments: [
         ("SAVEPOINT `s140474406792064_x1`", "SAVEPOINT `?`"), ("ROLLBACK TO sa_savepoint_12", "ROLLBACK TO ?"),
         ("SAVEPOINT before_import", "SAVEPOINT before_import"),
+        ("SELECT a FROM tmp_550e8400_e29b_41d4_a716_446655440000", "SELECT a FROM tmp_?"),
         ("SELECT anon_12.a FROM tmp_5f3a9c1e77b2d, wp_2_posts", "SELECT anon_?.a FROM tmp_?, wp_2_posts"),
         ("DO a BETWEEN -3 AND -1, b + -1, TRUE, N'x' 'y'", "DO a BETWEEN ? AND ?, b + ?, ?, ..."),
         ("DO CASE WHEN (a = 1) THEN -1 WHEN (a = 2) THEN NULL ELSE NULL END", "DO CASE WHEN (a = ?) THEN ? ELSE ? END"),
