@@ -157,8 +157,10 @@ def check_file_and_offset(nodes: Cluster, gateway: Node) -> None:
 
 
 def check_unknown_gtid(gateway: Node) -> None:
-    """The database finds out only after the dump has begun."""
-    require(read_to_end(by_gtid(gateway, "0-1-0", blocking=False), []) == 1236, "a GTID that has never existed gives no error")
+    """The database may find out only after the dump has begun that an earlier master has written this sequence number."""
+    writer = position(gateway).split("-")[1]
+    require(writer != "1", "the master has not changed")
+    require(read_to_end(by_gtid(gateway, f"0-{writer}-2", blocking=False), []) == 1236, "a GTID that has never existed gives no error")
 
 
 def check_privilege(gateway: Node) -> None:
