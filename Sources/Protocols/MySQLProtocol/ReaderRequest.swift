@@ -25,7 +25,7 @@ package struct ReaderRequest: Equatable, Sendable {
     private static let gtidCapability: Int = 4
     private static let flagsOffset: Int = 5, serverIDOffset: Int = 7, fileOffset: Int = 11
     private static let annotationsFlag: UInt8 = 0x02
-    /// The first of 256 server IDs that stand in for others. A node's own readers have its members' IDs, or higher ones.
+    /// The first of 256 server IDs that stand in for others. A node's own readers have members' IDs, or higher ones.
     private static let substituteIDs: UInt32 = 0xffff_fb00
 
     /// The payload of COM_BINLOG_DUMP.

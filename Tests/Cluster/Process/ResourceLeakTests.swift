@@ -80,7 +80,9 @@ extension LongTier {
                 try cluster.requireSameEverywhere()
                 // A node opens its two probe files at its first check of the disk, and keeps them.
                 for node in cluster.nodes {
-                    try waitUntil("it has probed its disk") { access(node.data + "/mariadb/disk.probe", F_OK) == 0 }
+                    try waitUntil("it has probed its disk") {
+                        Processes.shell("readlink /proc/\(node.pid)/fd/*").output.contains("/mariadb/disk.probe")
+                    }
                 }
                 let before = (try Holdings(master), try Holdings(slave))
                 for round in 0..<50 {

@@ -83,12 +83,13 @@ def check_row_lock(operator: Operator, client: Connect) -> None:
         require((blocker["state"], blocker["statement"]) == ("idle", "SELECT id FROM users"), f"the blocker is {blocker}")
         require(held(blocker) == {"UPDATE stock SET note = ? WHERE id = ?": True, "DELETE FROM orders": False, "SELECT id FROM users": False},
                 f"the blocker's statements are {held(blocker)}")
-        require(blocker["kill"] in operator.top(), f"the text lacks the command: {operator.top()}")
+        _, subcommand, *rest = shlex.split(blocker["kill"])
+        command = [subcommand, str(operator.node.data), *rest]
+        require(f"ddbnode {shlex.join(command)}" in operator.top(), f"the text lacks the command: {operator.top()}")
         wait("status names the blocker", lambda: f"Session {blocker['session']}, an idle" in attempt(bed.binary, "status", operator.node.data)[1])
         with urllib.request.urlopen(f"http://127.0.0.1:{bed.master().port + 200}/metrics", timeout=10) as metrics:
             require(b"\nddbnode_blocking_seconds 0\n" not in metrics.read(), "the metric is 0")
-        _, subcommand, *rest = shlex.split(blocker["kill"])
-        output(bed.binary, subcommand, operator.node.data, *rest)
+        output(bed.binary, *command)
         wait("the waiter goes on", lambda: "No statement is running" in operator.top())
     bed.cluster.wait_until_well()
 

@@ -26,13 +26,13 @@ struct ReaderRequestTests {
     }
 
     @Test func `a reader does not get the server ID of a node's own dump`() {
-        let ids: [UInt32] = [0, 1, 255, 256, 0xffff_fd00]
+        let ids: [UInt32] = [0, 1, 254, 255, 0xffff_fd00]
         let given = ids.map { id in
             let command = [0x12, 4, 0, 0, 0, 0, 0] + withUnsafeBytes(of: id.littleEndian, Array.init)
             let rewritten = ReaderRequest(command: command, registration: []).databaseCommand
             return ReaderRequest(command: rewritten, registration: []).serverID
         }
-        #expect(given == [0, 0xffff_fb01, 0xffff_fbff, 256, 0xffff_fb00])
+        #expect(given == [0, 0xffff_fb01, 0xffff_fbfe, 255, 0xffff_fb00])
     }
 
     @Test func `a resumed dump keeps the reader's other domains, and has checksums`() {
