@@ -69,8 +69,19 @@ package struct GatewayRoutes {
             "The addresses at which the gateway hears a node.",
             node.gateway?.reachableNodeCount
         )
+        let loops: [LoopCounters] = meters.map(\.counters)
+        out.writeCounters(
+            "gateway_round_trips_saved",
+            "Requests for which no client has waited on the master.",
+            Shortcut.allCases.map { kind in
+                (
+                    PrometheusWriter.formatLabel("request", kind.rawValue),
+                    loops.reduce(0) { $0 + $1.savedRoundTripCounts[kind, default: 0] }
+                )
+            }
+        )
         out.writeSessionMetrics(
-            meters.map(\.counters),
+            loops,
             clientCount: clientCount,
             clientsMax: node.settings.limits.connectionsMax
         )

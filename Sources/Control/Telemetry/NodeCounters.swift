@@ -23,12 +23,16 @@ package struct NodeCounters: Sendable {
     package init() {}
 }
 
+/// A request that a gateway can answer without a round trip to the master.
+package enum Shortcut: String, CaseIterable, Sendable { case begin, reset, prepare }
+
 /// The counters of one event loop since the node started.
 package struct LoopCounters: Sendable {
     /// The statement totals, indexed by the raw value of `StatementGroup`.
     package var statementsByGroup = StatementGroup.allCases.map { _ in StatementCounters() }
     package var slowStatementCount = 0
     package var directStatementCount: Int = 0
+    package var savedRoundTripCounts: [Shortcut: Int] = [:]
     package var parkedSessionCount: Int = 0
     /// The transactions that were lost with a master, by whether their replay succeeded.
     package var completedReplayCount = 0, failedReplayCount = 0
@@ -43,6 +47,7 @@ package struct LoopCounters: Sendable {
         for group in statementsByGroup.indices { statementsByGroup[group].add(other.statementsByGroup[group]) }
         slowStatementCount += other.slowStatementCount
         directStatementCount += other.directStatementCount
+        savedRoundTripCounts.merge(other.savedRoundTripCounts, uniquingKeysWith: +)
         parkedSessionCount += other.parkedSessionCount
         completedReplayCount += other.completedReplayCount
         failedReplayCount += other.failedReplayCount

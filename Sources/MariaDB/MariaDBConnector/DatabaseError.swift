@@ -37,6 +37,11 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
 
     static let cannotConnectCode = UInt32(CR_CONN_HOST_ERROR)
     package static let closed = DatabaseError(CR_SERVER_GONE_ERROR, "the database connection is closed")
+    package static let interrupted: DatabaseError = DatabaseError(
+        number: 1317,
+        state: "70100",
+        message: Array("Query execution was interrupted".utf8)
+    )
     static let connectionLost = DatabaseError(CR_SERVER_LOST, "the database closed the connection during the statement")
     static let malformedReply = DatabaseError(CR_MALFORMED_PACKET, "the database sent a malformed reply")
     static let connectTimedOut = DatabaseError(CR_CONN_HOST_ERROR, "the database did not answer the login in time")

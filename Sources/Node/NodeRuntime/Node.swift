@@ -340,6 +340,8 @@ extension Node: SessionHost, SessionDelegate {
         database.globals.record(assignments, by: author) { [self] error in database.reloadDefaults { done(error) } }
     }
 
+    func announceDefinitions() { gateways.announceDefinitions() }
+
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         guard let active = roles.current.activeRole else { return done(.failure(.starting)) }
         active.confirmedPosition(done)

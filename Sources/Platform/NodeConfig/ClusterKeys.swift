@@ -38,7 +38,7 @@ package enum ClusterKeys {
         limits.connectionsMax limits.lineBytes limits.pipelinedRequests limits.idleMs limits.statementMs \
         limits.outputBufferBytes
         limits.allRequestBytes limits.allOutputBytes limits.diskFreeBytesMin session.readYourWritesMs \
-        session.multiStatements session.directPath
+        session.multiStatements session.directPath session.saveRoundTrips
         replication.acks replication.ackTimeoutMs replication.applyLagMs replication.readerGraceMs \
         replication.heartbeatMs
         replication.peerTimeoutMs replication.journalSegmentBytes replication.journalBytesMax \

@@ -306,6 +306,7 @@ package struct SessionSettings: Sendable, Equatable {
     /// Whether statements may access the server's files. Valid only on a master.
     package var allowsFileAccess = false
     package var usesDirectPath: Bool = true
+    package var savesRoundTrips: Bool = true
     package var ddlAttemptMs: Int = 150
     package var ddlGraceMs: Int = 0
 }

@@ -505,6 +505,16 @@ extension SettingKey {
             """
         ),
         SettingKey(
+            "session.saveRoundTrips",
+            \.session.savesRoundTrips,
+            .boolean,
+            reloadable: true,
+            """
+            Whether a gateway answers a plain BEGIN, a reset and a repeated PREPARE by itself. It does so only if the \
+            master has this on too.
+            """
+        ),
+        SettingKey(
             "session.ddlAttemptMs",
             \.session.ddlAttemptMs,
             .integer(0...60_000),

@@ -117,8 +117,9 @@ extension SettingsDraft {
         "mysql.multiStatements", "http.listen", "http.plainProbes",
         "tls.clients", "tls.certificate", "tls.key", "tls.version", "tls.ciphers", "tls.groups", "loops",
         "limits.connectionsMax", "limits.lineBytes", "limits.pipelinedRequests", "limits.idleMs",
-        "limits.outputBufferBytes", "limits.all", "session.directPath", "failover.clientWaitMs", "failover.replay",
-        "failover.whenUnavailable", "shutdown.", "events.", "log.level", "log.format",
+        "limits.outputBufferBytes", "limits.all", "session.directPath", "session.saveRoundTrips",
+        "failover.clientWaitMs", "failover.replay", "failover.whenUnavailable", "shutdown.", "events.", "log.level",
+        "log.format",
     ]
 
     /// Other keys cause only a warning, because an image may set them for its nodes.

@@ -290,7 +290,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func resetSession() {
         replies.sessionTracking = SessionTracking()
         closeStatements()
-        enqueue(.resetConnection, .okPacket)
+        enqueue(.resetConnection(hasReply: true), .okPacket)
     }
 
     // MARK: Replicas

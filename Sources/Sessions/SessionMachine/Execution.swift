@@ -46,4 +46,16 @@ package enum ExecutionOutcome: Equatable {
     /// The connection broke after sending a COMMIT, an autocommit write or DDL that has a key. `lostOtherState`: more
     /// than the transaction was lost.
     indirect case commitInDoubt(CommitKey, lostOtherState: Bool, autocommit: LostWrite? = nil)
+
+    /// The code with which the session refuses the rest of a transaction whose deferred BEGIN has had this outcome. The
+    /// client may take the error for the end of the transaction, so its later writes must not join that.
+    var refusalOfBegin: ReplyError.Code? {
+        switch self {
+        case .succeeded: nil
+        case .failed(let code): code ?? .node(.connectionLost)
+        case .rejected(let error): error.code
+        case .masterUnreachable: .node(.masterUnreachable)
+        case .stateLost, .connectionLost, .commitInDoubt: .node(.connectionLost)
+        }
+    }
 }

@@ -68,6 +68,8 @@ package struct NodeConditions {
     package var writeRefusal: ReplyError?
     package var defaultAutocommit = true
     package var isSerializableByDefault: Bool = false
+    /// This follows `session.saveRoundTrips`.
+    package var savesRoundTrips: Bool = false
     /// This follows `session.directPath`.
     package var allowsStandingDecisions: Bool = false
     /// How long a statement waits for a master (`failover.clientWaitMs`).

@@ -437,6 +437,7 @@ package struct SessionMachine {
     ) {
         guard case .idle = phase else { return }
         beginRequest(statement.sql, statement.form, number: number, options, receivedAtMs: receivedAtMs, node)
+        request.transactionID = options.outcomeID
         request.mayWrite = statement.classification.writesOrControlsTransaction
         phase = .executing(statement, .local)
     }

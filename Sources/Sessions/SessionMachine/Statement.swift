@@ -14,7 +14,18 @@ package final class Statement: Sendable {
         self.form = form
     }
 
+    package static let beginSQL: [UInt8] = Array("START TRANSACTION".utf8)
     package static let autocommitOffSQL: [UInt8] = Array("SET autocommit=0".utf8)
+
+    /// Whether the statement is a BEGIN without options, in a spelling that every server accepts.
+    var isBareBegin: Bool {
+        guard classification.transactionVerb == .begin(readOnly: false), form.isText, sql.count < 32 else {
+            return false
+        }
+        let text: [UInt8] = sql.map { (0x61...0x7a).contains($0) ? $0 - 0x20 : $0 }
+        let words: ArraySlice<UInt8> = text.last == UInt8(ascii: ";") ? text.dropLast() : text[...]
+        return ["BEGIN", "BEGIN WORK", "START TRANSACTION"].contains { words.elementsEqual($0.utf8) }
+    }
 
     /// Whether the statement changes autocommit and no other variable.
     var setsOnlyAutocommit: Bool {

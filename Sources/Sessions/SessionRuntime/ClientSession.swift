@@ -33,7 +33,8 @@ package final class ClientSession: IterationEndWork {
     private let statementDriver: StatementDriver
     private let onEnd: (UInt64) -> Void
     private var pipeline: RequestPipeline
-    private var slaveReplies: ForwardedReplies?
+    /// Nil unless a slave or a gateway forwards this session.
+    private(set) var forwarded: ForwardedSession?
     /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see
     /// `PipelinedReads`).
     private var unansweredRequestCount = 0
@@ -46,7 +47,7 @@ package final class ClientSession: IterationEndWork {
     private var waitTimeoutTimer: TimerID?
     private var isKilled: Bool = false
     private lazy var drain: SessionDrain = SessionDrain(scope, statementDriver) { [weak self] in
-        if let self { slaveReplies?.send(.carriedVariables(makeReport())) }
+        if let forwarded = self?.forwarded { forwarded.replies.send(.carriedVariables(forwarded.makeReport())) }
     }
 
     init(
@@ -118,7 +119,11 @@ package final class ClientSession: IterationEndWork {
         scope.state.clientTurnBegan()
         mayHaveMoreRequests = false
         unansweredRequestCount = 1
-        statementDriver.run(sql, form, number: pipeline.beginUnqueuedRequest())
+        run(sql, form, number: pipeline.beginUnqueuedRequest())
+    }
+
+    private func run(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
+        forwarded?.run(sql, form, number: number) ?? statementDriver.run(sql, form, number: number)
     }
 
     package func inputEnded() {
@@ -209,7 +214,7 @@ package final class ClientSession: IterationEndWork {
     }
 
     private func check(_ login: RelayedLogin) {
-        guard gateway != nil, let slaveReplies else {
+        guard gateway != nil, let slaveReplies = forwarded?.replies else {
             return answer(ReplyError(.badRequest, "only a gateway may send this request"))
         }
         guard !identity.isLoginOverdue else { return disconnect(with: .loginTimedOut) }
@@ -247,7 +252,7 @@ package final class ClientSession: IterationEndWork {
     /// - Parameter frontEnd: the one that replaces the present one, if any.
     func beginForwarding(to replies: ForwardedReplies, through frontEnd: (any FrontEnd)? = nil) {
         if let frontEnd { client = frontEnd }
-        slaveReplies = replies
+        forwarded = ForwardedSession(scope, statementDriver, replies)
         scope.replies.clientSink = replies
         scope.replies.checksRows = false
         scope.state.becameForwarded()
@@ -356,7 +361,7 @@ package final class ClientSession: IterationEndWork {
             answer(ReplyError(.adminRefused, "a gateway runs SQL only for the clients of its MySQL port and socket"))
         case .statement(let sql, let form):
             identity.maySendRequests
-                ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
+                ? run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
         case .command(let command):
             if case .admin(.verify) = command { isVerifying = true }
             SessionCommands(scope: scope, statementDriver: statementDriver, session: self).perform(command)
@@ -385,6 +390,9 @@ package final class ClientSession: IterationEndWork {
         case .runOptions(let options):
             setNextOptions(options)
             unansweredRequestCount = 0
+        case .deferredBegin:
+            forwarded?.beginAnnounced()
+            unansweredRequestCount = 0
         case .traceDDL:
             scope.ddlPermit = .required
             unansweredRequestCount = 0
@@ -401,11 +409,11 @@ package final class ClientSession: IterationEndWork {
         case .dump(let request):
             guard identity.maySendRequests else { return disconnect(with: .authRequired) }
             if scope.state.isForwarded { feedBinlog(request) } else { readVariables(for: request) }
-        case .resetConnection:
+        case .resetConnection(let hasReply):
             guard identity.maySendRequests else { return answer(.authRequired) }
             statementDriver.resetConnection { [self] in
                 scope.machine.resetReadPolicy()
-                if client != nil { answer([]) }
+                if client != nil { hasReply ? answer([]) : setPaused(false) }
             }
         case .validate:
             statementDriver.keepAlive()
@@ -512,7 +520,7 @@ package final class ClientSession: IterationEndWork {
     private func handOverNamedLocks() {
         statementDriver.leaveDirectPath()
         guard let locks = drain.locksAtStepDown() else { return }
-        guard let slaveReplies else { return statementDriver.adopt(locks) }
+        guard let slaveReplies = forwarded?.replies else { return statementDriver.adopt(locks) }
         slaveReplies.send(.carriedLocks(locks, hasBegunRequest: scope.machine.runningStatement != nil))
         client?.closeWhenSent()
         connectionEnded()
@@ -663,9 +671,10 @@ extension ClientSession: StatementPipeline {
     }
 
     func requestAnswered() {
+        let hasFailed: Bool = scope.replies.hasStatementFailed
         scope.replies.statementEnded(scope, isAnswered: true)
+        guard forwarded?.requestEnded(hasFailed: hasFailed) != false else { return }
         scope.ddlPermit = .notRequired
-        slaveReplies?.send(.sessionState(makeReport()))
         if scope.isReplaying {
             scope.isReplaying = false
             statementDriver.nextOptions = RunOptions()
@@ -714,15 +723,5 @@ extension ClientSession: StatementPipeline {
         guard client != nil else { return }
         report.recordEnd(losing: [.namedLocks], "its named locks are lost")
         close()
-    }
-
-    private func makeReport() -> MasterSessionReport {
-        let local = statementDriver.localExecutor.connectionFacts
-        let details = scope.state.takeReportDetails()
-        return MasterSessionReport(
-            pins: inPlace(&scope.state) { $0.reportedPins }.union(local.holdsServerLocks ? .tableLocks : []),
-            lexicalMode: local.lexicalMode,
-            details: scope.forwardedID == nil ? nil : details
-        )
     }
 }

@@ -570,6 +570,7 @@ final class StatementDriver: IterationEndWork, SessionExecutors {
         guard isOnMaster, scope.state.forwarding.canResetOnMaster, let forwardingExecutor else {
             return resetLocally(isResetOnMaster: false)
         }
+        if forwardingExecutor.resetWithoutReply() { return resetLocally(isResetOnMaster: true) }
         forwardingExecutor.sendStatelessRequest(.reset) { outcome in
             if case .succeeded = outcome {
                 resetLocally(isResetOnMaster: true)

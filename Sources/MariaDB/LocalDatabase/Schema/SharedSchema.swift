@@ -24,11 +24,15 @@ package final class SharedSchema: Sendable {
     /// A lock-free copy, because every statement reads it.
     private let traitBits: Atomic<UInt32> = Atomic(SchemaTraits.stale.rawValue)
     private let updateCount: Atomic<UInt64> = Atomic(0)
+    private let indexChangeCount: Atomic<UInt64> = Atomic(0)
 
     package init() {}
 
     /// A number that changes whenever an answer may.
     package var generation: UInt64 { updateCount.load(ordering: .acquiring) }
+
+    /// A number that grows with each DDL statement in the log.
+    package var changeCount: UInt64 { indexChangeCount.load(ordering: .acquiring) }
 
     /// The traits that any object has.
     package var traits: SchemaTraits { SchemaTraits(rawValue: traitBits.load(ordering: .acquiring)) }
@@ -136,6 +140,7 @@ package final class SharedSchema: Sendable {
                     state.index.traits.union(state.isBehindLog ? .stale : []).rawValue,
                     ordering: .releasing
                 )
+                indexChangeCount.store(UInt64(state.index.changeCount), ordering: .releasing)
                 updateCount.wrappingAdd(1, ordering: .releasing)
             }
             return body(&state)

@@ -18,7 +18,7 @@ package final class ReportedSession {
     // Every statement needs these three, so they are not looked up each time.
     package private(set) var clientCharset: String?
     package private(set) var isSQLAutoIsNullOn: Bool = false
-    private var tracksTransactionForClient: Bool = false
+    package private(set) var tracksTransactionForClient: Bool = false
     /// A number that changes whenever the server reports a variable or the database. `last_gtid` does not count.
     package private(set) var changeCount: UInt = 0
     /// The number of times that the collation may have changed. The server does not report it after SET NAMES.

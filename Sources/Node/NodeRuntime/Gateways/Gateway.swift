@@ -275,6 +275,9 @@ import TextFrontEnd
             guard address == master else { return }
             masterHeardMs = EventLoop.nowMs()
             claimExpiry.masterHeard(nowMs: masterHeardMs)
+            if let version = heartbeat.definitions {
+                clients.sharedState.preparedAnswers.observe(DefinitionsVersion(rawValue: version))
+            }
         case .kill(let request, let kill):
             clients.perform(kill) { [weak link = links[address]] in link?.send(.killed(request: request, outcome: $0)) }
         case .renewedKey(let text):

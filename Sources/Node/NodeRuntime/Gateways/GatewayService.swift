@@ -12,6 +12,7 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
+import SessionMachine
 import SessionRuntime
 import TLS
 import Telemetry
@@ -258,6 +259,7 @@ import Telemetry
     private func send(_ common: GatewayMessage.Heartbeat, on link: Link, isAdmitting: Bool, nowMs: Int) {
         var heartbeat: GatewayMessage.Heartbeat = common
         if isAdmitting { heartbeat.slot = link.sentHeartbeat?.slot ?? renewLease(of: link) }
+        if heartbeat.slot != nil { heartbeat.definitions = node.clients.sharedState.definitionsClock.version.rawValue }
         if heartbeat.slot != nil, link.sentHeartbeat?.slot == nil { context.gracePeriod.replaysAdvanced(by: 0) }
         let intervalMs: Int = min(
             MasterLocator.reportIntervalMs,
@@ -271,6 +273,13 @@ import Telemetry
         link.sentHeartbeat = heartbeat
         link.sentAtMs = nowMs
         link.channel.send(.heartbeat(heartbeat))
+    }
+
+    func announceDefinitions() {
+        for link in links.values {
+            guard let last = link.sentHeartbeat, last.slot != nil, node.roles.isMaster else { continue }
+            send(last, on: link, isAdmitting: true, nowMs: EventLoop.nowMs())
+        }
     }
 
     // MARK: Admission

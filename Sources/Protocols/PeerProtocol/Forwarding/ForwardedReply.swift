@@ -320,6 +320,11 @@ extension LexicalMode {
 }
 
 extension MasterSessionReport {
+    private enum Flag {
+        static let hasUncopiedVariables: UInt8 = 1, mayHaveSequenceValues: UInt8 = 2, hasRefusedBegin: UInt8 = 4
+        static let hasGrant: UInt8 = 8, allowsDeferral: UInt8 = 16, hasPrivileges: UInt8 = 32
+    }
+
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         self.init(
             pins: PinReasons(rawValue: try reader.integer(UInt16.self)),
@@ -328,11 +333,19 @@ extension MasterSessionReport {
         guard !reader.unreadBytes.isEmpty else { return }
         let flags: UInt8 = try reader.integer(UInt8.self)
         var details = Details(
-            hasUncopiedVariables: flags & 1 != 0,
+            hasUncopiedVariables: flags & Flag.hasUncopiedVariables != 0,
             lastInsertID: try reader.integer(UInt64.self),
             settings: []
         )
-        details.mayHaveSequenceValues = flags & 2 != 0
+        details.mayHaveSequenceValues = flags & Flag.mayHaveSequenceValues != 0
+        details.hasRefusedBegin = flags & Flag.hasRefusedBegin != 0
+        if flags & Flag.hasGrant != 0 {
+            details.grant = ShortcutGrant(
+                allowsDeferral: flags & Flag.allowsDeferral != 0,
+                privileges: flags & Flag.hasPrivileges == 0 ? nil : try reader.integer(UInt64.self),
+                version: DefinitionsVersion(rawValue: try reader.integer(UInt64.self))
+            )
+        }
         details.values = PinnedValues(
             unixTimeMicroseconds: try reader.integer(UInt64.self),
             randomSeed: try reader.integer(UInt64.self)
@@ -353,8 +366,17 @@ extension MasterSessionReport {
         bytes.append(littleEndian: pins.rawValue)
         bytes.append(lexicalMode.forwardingByte)
         guard let details else { return }
-        bytes.append((details.hasUncopiedVariables ? 1 : 0) | (details.mayHaveSequenceValues ? 2 : 0))
+        var flags: UInt8 = 0
+        if details.hasUncopiedVariables { flags |= Flag.hasUncopiedVariables }
+        if details.mayHaveSequenceValues { flags |= Flag.mayHaveSequenceValues }
+        if details.hasRefusedBegin { flags |= Flag.hasRefusedBegin }
+        if details.grant != nil { flags |= Flag.hasGrant }
+        if details.grant?.allowsDeferral == true { flags |= Flag.allowsDeferral }
+        if details.grant?.privileges != nil { flags |= Flag.hasPrivileges }
+        bytes.append(flags)
         bytes.append(littleEndian: details.lastInsertID)
+        if let privileges = details.grant?.privileges { bytes.append(littleEndian: privileges) }
+        if let version = details.grant?.version { bytes.append(littleEndian: version.rawValue) }
         bytes.append(littleEndian: details.values.unixTimeMicroseconds)
         bytes.append(littleEndian: details.values.randomSeed)
         bytes.append(UInt8(details.settings.count))

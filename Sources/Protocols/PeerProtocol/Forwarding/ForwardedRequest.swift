@@ -46,6 +46,10 @@ package enum ForwardedRequest: Equatable, Sendable {
     case moreStatements
     /// The client has sent COM_RESET_CONNECTION. The session keeps its login, options and database.
     case reset
+    /// The gateway has answered such a reset itself. This has no reply.
+    case deferredReset
+    /// The next statement runs only after a BEGIN, and otherwise gets its error. This has no reply.
+    case deferredBegin
     /// Asks whether the replayed transaction has got the locks that it had in this term back within the grace period.
     case claim(MasterTerm)
     /// Acquires the session's named locks again, and claims them.
@@ -64,6 +68,7 @@ package enum ForwardedRequest: Equatable, Sendable {
         case query, transactionID, consistency, outcome, relayedLogin, authResponse, database, checkNames, endSession,
             beginSession
         case keepAlive, kill, moreStatements, reset, claim, locks, traceDDL, permitDDL, ddlOutcome, dump
+        case deferredReset, deferredBegin
     }
 
     /// Whether a frame that begins with this byte is a statement, which may be answered with an error instead of being
@@ -113,6 +118,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: .kill
         case .moreStatements: .moreStatements
         case .reset: .reset
+        case .deferredReset: .deferredReset
+        case .deferredBegin: .deferredBegin
         case .locks: .locks(try CarriedLocks(&reader))
         case .traceDDL: .traceDDL
         case .permitDDL: .permitDDL
@@ -221,6 +228,8 @@ package enum ForwardedRequest: Equatable, Sendable {
         case .kill: begin(.kill)
         case .moreStatements: begin(.moreStatements)
         case .reset: begin(.reset)
+        case .deferredReset: begin(.deferredReset)
+        case .deferredBegin: begin(.deferredBegin)
         case .locks(let locks):
             begin(.locks)
             frame += locks.forwardingBytes

@@ -30,6 +30,8 @@ package enum GatewayMessage: Equatable, Codable, Sendable {
         package var electionTimeoutMs: Int
         /// Nil unless the node is master and has admitted the gateway.
         package var slot: UInt32?
+        /// The master's `DefinitionsVersion`.
+        package var definitions: UInt64?
 
         package init(epoch: UInt64, knowsMaster: Bool, electionTimeoutMs: Int, slot: UInt32? = nil) {
             self.epoch = epoch

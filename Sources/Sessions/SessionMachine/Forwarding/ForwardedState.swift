@@ -9,6 +9,10 @@ package struct ForwardedState {
     var settings = SessionSettings()
     /// Whether the session has autocommit off, which can be replayed between transactions.
     var isAutocommitOff = false
+    /// Whether a gateway has answered the client's BEGIN, which no master has run yet. The pins have the transaction,
+    /// and any connection can begin it.
+    package internal(set) var isBeginDeferred: Bool = false
+    var grant: ShortcutGrant?
     package internal(set) var lastWritePosition = Position.start
     /// The kinds of state that the session has on the master, as reported with the master's last reply.
     package internal(set) var pins: PinReasons = []
@@ -35,7 +39,12 @@ package struct ForwardedState {
         pins.subtracting([.variables, .lastValues]).union(hasMasterOnlySettings ? .variables : [])
     }
     /// Whether closing the connection would lose state that cannot be replayed.
-    var hasUnreplayableState: Bool { !masterOnlyPins.isEmpty && !(isAutocommitOff && masterOnlyPins == .autocommitOff) }
+    var hasUnreplayableState: Bool {
+        let held: PinReasons = masterOnlyPins.subtracting(deferredPins)
+        return !held.isEmpty && !(isAutocommitOff && held == .autocommitOff)
+    }
+
+    var deferredPins: PinReasons { isBeginDeferred ? .transaction : [] }
     /// Whether the master may have an insert ID, a sequence value or a GTID of this session.
     var mayHaveLastValues: Bool { lastWritePosition > .start || pins.contains(.lastValues) }
 
@@ -53,7 +62,8 @@ package struct ForwardedState {
 
     mutating func connectionClosed() {
         soleLockName = nil
-        pins = []
+        grant = nil
+        pins = deferredPins
         lexicalMode = nil
         preparedStatements = PreparedStatements()
         hasMasterOnlySettings = false
@@ -76,6 +86,9 @@ package struct MasterSessionReport: Equatable {
         package var partialEffects: PartialEffects?
         /// Whether the session may have drawn from a sequence, even through a view.
         package var mayHaveSequenceValues: Bool = false
+        /// Whether the BEGIN that came with the statement has failed, so that the statement has not run.
+        package var hasRefusedBegin: Bool = false
+        package var grant: ShortcutGrant?
 
         package init(
             hasUncopiedVariables: Bool,

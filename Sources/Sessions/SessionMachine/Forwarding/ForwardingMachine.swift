@@ -16,6 +16,10 @@ package struct ForwardingMachine {
         /// Tell the master to announce the statement that follows, and to run it only after `.permitDDL`.
         case traceDDL
         case permitDDL
+        /// Tell the master to run the statement that follows only after a BEGIN.
+        case sendDeferredBegin
+        /// Give the client a plain OK, for which no master is asked.
+        case answer
         /// Ask the master to kill the running statement.
         case sendInterrupt
         case disconnect
@@ -38,6 +42,8 @@ package struct ForwardingMachine {
         let options: LoginOptions
         let isDriver: Bool
         let database: [UInt8]?
+        /// Whether the request may use the master's `ShortcutGrant`.
+        package var takesShortcuts: Bool = false
 
         package init(_ session: borrowing SessionState, hasAccount: Bool, isOnGateway: Bool = false) {
             self.hasAccount = hasAccount
@@ -84,6 +90,8 @@ package struct ForwardingMachine {
         var isTracedDDL: Bool = false
         var ddlMark: DDLMark?
         var isInterrupted = false
+        /// Whether a deferred BEGIN travels with the statement.
+        var carriesBegin: Bool = false
         /// Nil unless the request is the login of a gateway's client. It receives the master's reply.
         var loginFields: [ReplyField]?
         /// The end of the first step's reply, if it has arrived.
@@ -168,6 +176,12 @@ package struct ForwardingMachine {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
         }
+        // A ROLLBACK needs no master for a transaction that none has begun.
+        if connectionPhase == .closed, execution.statement.classification.transactionVerb == .rollback(chain: false),
+            abandonDeferredBegin()
+        {
+            return [.answer, .finish(.succeeded())]
+        }
         var new: Exchange = Exchange(
             steps: replayProgress.openingSteps(hasAccount: client.hasAccount),
             isStatement: true,
@@ -178,6 +192,15 @@ package struct ForwardingMachine {
         new.endsWithLogin = client.isOnGateway
         new.isTracedDDL = execution.isTracedDDL
         replayProgress.appendMissingSteps(to: &new.steps, client, session, execution.consistency)
+        let isAlone: Bool = new.steps.isEmpty && execution.precedingSteps.isEmpty && !execution.isTracedDDL
+        let mayDefer: Bool = client.takesShortcuts && isAlone && session.grant?.allowsDeferral == true
+        if session.isBeginDeferred {
+            if mayDefer { new.carriesBegin = true } else { new.steps.append(.begin) }
+        } else if mayDefer, execution.options.isEmpty, execution.statement.isBareBegin {
+            session.isBeginDeferred = true
+            session.pins.insert(.transaction)
+            return [.answer, .finish(.succeeded())]
+        }
         if case .commitID(let id)? = execution.precedingSteps.first, sendsIDWithCommit, !execution.options.isRepetition
         {
             new.commitID = id
@@ -252,6 +275,7 @@ package struct ForwardingMachine {
         var actions: [Action] =
             step.isReplyRelayed && exchange.isInterrupted ? [.send(step), .sendInterrupt] : [.send(step)]
         if case .greeting = step { return actions }
+        if exchange.carriesBegin { actions.insert(.sendDeferredBegin, at: 0) }
         if exchange.isTracedDDL, step.isReplyRelayed {
             if masterSplitsRequests { actions.insert(.traceDDL, at: 0) } else { exchange.isTracedDDL = false }
         }
@@ -354,7 +378,7 @@ package struct ForwardingMachine {
     package mutating func variablesCarried(_ report: MasterSessionReport) {
         guard let details = report.details, !details.hasUncopiedVariables else { return }
         recordMastersSettings(details.settings)
-        session.pins = report.pins
+        session.pins = report.pins.union(session.deferredPins)
         session.hasMasterOnlySettings = false
         hasCarriedVariables = true
         session.diagnosticsLossCount += 1
@@ -385,15 +409,17 @@ package struct ForwardingMachine {
             exchange.steps.insert(.commitID(id), at: 0)
             return sendNextStep()
         }
-        let pins = report.pins
+        if hasBegunDeferredTransaction(step, report) { session.isBeginDeferred = false }
+        let pins: PinReasons = report.pins.union(session.deferredPins)
         // An error from the master's node may mean that the session's database connection there was lost, although this
         // connection is intact.
         if case .node? = exchange.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
         session.pins = pins
         session.lexicalMode = report.lexicalMode
+        session.grant = report.details?.grant
         reportedDetails = report.details
         session.transactionWrites = report.details?.writes ?? (pins.contains(.transaction) ? .unreported : [])
-        if exchange.error?.code == .node(.connectionLost), pins.isEmpty {
+        if exchange.error?.code == .node(.connectionLost), report.pins.isEmpty {
             session.diagnosticsLossCount += 1
             replayProgress.databaseStateLost()
             session.isAutocommitOff = false
@@ -431,6 +457,12 @@ package struct ForwardingMachine {
         replayProgress.recordSuccess(step)
         if case .reset = step { return finishExchange(.succeeded()) }
         return sendNextStep()
+    }
+
+    /// After a hidden error, the statement goes to another master, and the transaction has had no other.
+    private func hasBegunDeferredTransaction(_ step: ForwardingStep, _ report: MasterSessionReport) -> Bool {
+        if case .begin = step { return exchange.error == nil }
+        return exchange.carriesBegin && exchange.hasRelayedReply && report.details?.hasRefusedBegin == false
     }
 
     private static func outcome(_ end: StepEnd) -> ExecutionOutcome {
@@ -478,7 +510,7 @@ package struct ForwardingMachine {
             )
             return [.disconnect]
                 + finishExchange(.rejected(error.code == .node(.auth) && exchange.loginFields == nil ? denied : error))
-        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .commitID, .beginSnapshot:
+        case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .commitID, .beginSnapshot, .begin:
             return finishExchange(.rejected(error))
         case .database where exchange.loginFields != nil: return finishExchange(.rejected(error))
         case .database:
@@ -516,7 +548,10 @@ package struct ForwardingMachine {
             // The client has the whole reply, but the state that the request left is unknown, so a transaction counts
             // as lost.
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
-            if current.isStatement { session.isAutocommitOff = false }
+            if current.isStatement {
+                session.isAutocommitOff = false
+                session.isBeginDeferred = false
+            }
             unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
             // Only the report would have shown that a trigger has changed a user variable.
             if case .statement(let sent)? = current.steps.first,
@@ -537,6 +572,7 @@ package struct ForwardingMachine {
             mayHaveRunLostStatement = current.isStatement && current.replyEnd == nil
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
+        session.isBeginDeferred = false
         let wasAutocommitOff = session.isAutocommitOff
         let isAutocommitWrite: Bool = current.commitID == nil && !session.pins.contains(.transaction)
         // The characteristics of SET TRANSACTION end with the transaction.
@@ -606,10 +642,18 @@ package struct ForwardingMachine {
         if session.hasUnreplayableState {
             unrecordedLostPins.formUnion(session.masterOnlyPins)
             session.isAutocommitOff = false
+            session.isBeginDeferred = false
         }
         resetConnectionState()
         session.isLossUnreported = false
         return takeLostPins()
+    }
+
+    /// Gives up a transaction that no master has begun. Returns whether there was one.
+    mutating func abandonDeferredBegin() -> Bool {
+        session.pins.subtract(session.deferredPins)
+        defer { session.isBeginDeferred = false }
+        return session.isBeginDeferred
     }
 
     mutating func takeLostPins() -> PinReasons {
@@ -620,6 +664,7 @@ package struct ForwardingMachine {
     /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads
     /// still see its writes.
     mutating func forgetSettings() {
+        session.isBeginDeferred = false
         resetConnectionState()
         session.isAutocommitOff = false
         session.isLossUnreported = false
@@ -634,7 +679,16 @@ package struct ForwardingMachine {
     /// Whether the session has a connection to a master that knows the step `reset`.
     package var canResetOnMaster: Bool { connectionPhase == .open && masterSplitsRequests }
 
-    /// Returns a new machine that has this one's connection. Call this when the step `reset` has succeeded.
+    package var shortcutGrant: ShortcutGrant? { session.grant }
+
+    /// Returns whether the master needs only to be told of a reset, which the caller then does.
+    package mutating func resetWithoutReply() -> Bool {
+        guard session.grant?.allowsDeferral == true else { return false }
+        replayProgress.recordSuccess(.reset)
+        return true
+    }
+
+    /// Returns a new machine that has this one's connection. Call this when the master has been reset.
     func afterReset() -> ForwardingMachine {
         var new: ForwardingMachine = ForwardingMachine()
         new.connectionPhase = connectionPhase
@@ -642,6 +696,9 @@ package struct ForwardingMachine {
         new.masterLevel = masterLevel
         new.masterTerm = masterTerm
         new.sendsIDWithCommit = sendsIDWithCommit
+        new.session.grant = session.grant
+        // The reset has given the master's connection the present defaults.
+        new.session.grant?.privileges = nil
         return new
     }
 

@@ -18,6 +18,8 @@ package enum ForwardingStep {
     case transactionID(TransactionID)
     /// The ID that the node gives to the open transaction before its COMMIT.
     case commitID(TransactionID)
+    /// A deferred BEGIN that cannot travel with the statement.
+    case begin
     /// Begins the snapshot that the slave had begun locally at this position.
     case beginSnapshot(Position)
     case statement(Statement)
@@ -52,7 +54,7 @@ package enum ForwardingStep {
         case .login, .identity, .options, .autocommitOff, .consistency: true
         case .database(let bytes), .setting(let bytes, _): bytes.count <= Self.sentAheadBytesMax
         case .greeting, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .outcome,
-            .checkNames, .claim, .locks, .ddlOutcome, .dump:
+            .checkNames, .claim, .locks, .ddlOutcome, .dump, .begin:
             false
         }
     }
@@ -63,7 +65,7 @@ package enum ForwardingStep {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
-            .commitID, .beginSnapshot, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset:
+            .commitID, .beginSnapshot, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset, .begin:
             false
         }
     }
@@ -73,7 +75,7 @@ package enum ForwardingStep {
         switch self {
         case .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .transactionID,
-            .commitID, .beginSnapshot, .statement, .closeCursor, .reset:
+            .commitID, .beginSnapshot, .statement, .closeCursor, .reset, .begin:
             false
         }
     }
@@ -83,7 +85,7 @@ package enum ForwardingStep {
         switch self {
         case .transactionID, .commitID, .beginSnapshot: true
         case .greeting, .login, .identity, .options, .database, .setting, .autocommitOff, .consistency, .statement,
-            .closeCursor, .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset:
+            .closeCursor, .outcome, .checkNames, .claim, .locks, .ddlOutcome, .dump, .reset, .begin:
             isReplyRelayed
         }
     }
@@ -158,7 +160,7 @@ struct ReplayProgress {
             isLinearizable = false
             isAutocommitOff = false
         case .login, .identity, .transactionID, .commitID, .beginSnapshot, .statement, .closeCursor, .outcome,
-            .checkNames, .claim, .locks, .ddlOutcome, .dump:
+            .checkNames, .claim, .locks, .ddlOutcome, .dump, .begin:
             break
         }
     }

@@ -147,9 +147,11 @@ package struct ReplayMachine {
         record = TransactionRecord(checkpoint, masterGeneration: node.masterGeneration)
     }
 
-    package mutating func executionBegan(masterGeneration: Int) {
+    package mutating func executionBegan(masterGeneration: Int, isBeginDeferred: Bool = false) {
         hasExecuted = true
-        if case .running = phase, record?.isNew == true { record?.masterGeneration = masterGeneration }
+        if case .running = phase, isBeginDeferred || record?.isNew == true {
+            record?.masterGeneration = masterGeneration
+        }
         if case .replaying(index: 0) = phase { record?.masterGeneration = masterGeneration }
     }
 

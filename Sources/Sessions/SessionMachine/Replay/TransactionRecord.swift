@@ -80,7 +80,7 @@ package struct TransactionRecord {
         self.init(checkpoint, masterGeneration: masterGeneration)
         entries = [
             Entry(
-                sql: Array("START TRANSACTION".utf8),
+                sql: Statement.beginSQL,
                 form: .text,
                 values: PinnedValues(),
                 checksum: nil,

@@ -856,6 +856,14 @@ package struct SessionState {
 
     /// Records the session state, if any, that was lost when a forwarded statement ended with this outcome.
     mutating func recordForwardingLoss(_ outcome: ExecutionOutcome, _ kind: Classification) {
+        if forwarding.session.isBeginDeferred, let code = outcome.refusalOfBegin, forwarding.abandonDeferredBegin() {
+            return recordLoss(
+                forwarding.takeLostPins().union(.transaction),
+                during: kind,
+                refusal: code,
+                mayHaveRun: false
+            )
+        }
         let isOpen = forwarding.session.pins.mayHaveTransaction
         switch outcome {
         case .failed(.node(let code)?):

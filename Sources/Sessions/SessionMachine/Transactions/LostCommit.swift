@@ -52,6 +52,15 @@ extension ResultEnd {
         sessionTrackingData += SessionChange.stateInfo(variable: Self.insertIDVariable, "\(lastInsertID)")
     }
 
+    /// Returns the reply that this write would have had under autocommit, with the status and the GTID of its commit.
+    package func committed(by commit: ResultEnd) -> ResultEnd {
+        var result: ResultEnd = self
+        result.sessionTrackingData += commit.sessionTrackingData
+        result.status = status.map { $0.subtracting(.inTransaction).union(commit.status ?? []) }
+        result.position = commit.position ?? position
+        return result
+    }
+
     var announcedLastInsertID: UInt64? {
         sessionTrackingData.withUnsafeBytes { try? SessionChange(payload: $0) }?.variables[Self.insertIDVariable]
             .flatMap { UInt64($0) }

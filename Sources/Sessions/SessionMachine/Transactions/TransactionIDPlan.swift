@@ -18,6 +18,12 @@ package struct TransactionIDPlan: Equatable {
     package let id: TransactionID
     package var step: Step
 
+    /// The plan of an autocommit write whose transaction and ID have been sent.
+    package init(committing id: TransactionID) {
+        self.id = id
+        step = .commit
+    }
+
     /// Returns nil if the ID has no effect, as on a read. Throws if the statement cannot have an ID.
     init?(_ id: TransactionID, _ kind: Classification, pins: PinReasons, features: TransactionFeatures)
         throws(ReplyError)

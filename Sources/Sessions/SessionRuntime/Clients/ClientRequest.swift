@@ -33,10 +33,10 @@ package enum ClientRequest: Equatable, Sendable {
     case ddlOutcome(DDLMark)
     /// The binlog is the reply, and no request follows. A forwarded request has the variables of the client's session.
     indirect case dump(ReaderRequest)
-    /// It concerns the next statement, and has no reply.
-    case traceDDL
+    /// These concern the next statement, and have no reply.
+    case traceDDL, deferredBegin
     /// Discards the session's state, except for its current database.
-    case resetConnection
+    case resetConnection(hasReply: Bool)
     /// A driver asks whether it can still use its connection.
     case validate
     case closeCursor(UInt32)
@@ -51,7 +51,8 @@ package enum ClientRequest: Equatable, Sendable {
         switch self {
         case .command(.auth), .logIn, .logInAgain: true
         case .statement, .command, .begin, .relayedLogin, .identity, .runOptions, .commitID, .closeCursor, .malformed,
-            .fatal, .database, .checkNames, .claim, .locks, .ddlOutcome, .traceDDL, .resetConnection, .validate, .dump:
+            .fatal, .database, .checkNames, .claim, .locks, .ddlOutcome, .traceDDL, .resetConnection, .validate, .dump,
+            .deferredBegin:
             false
         }
     }
@@ -90,7 +91,9 @@ extension ClientRequest {
         case .dump(let request)?: self = .dump(request)
         case .traceDDL?: self = .traceDDL
         case .commitID(let id)?: self = .commitID(id)
-        case .reset?: self = .resetConnection
+        case .reset?: self = .resetConnection(hasReply: true)
+        case .deferredReset?: self = .resetConnection(hasReply: false)
+        case .deferredBegin?: self = .deferredBegin
         case .closeCursor(let statement)?: self = .closeCursor(statement)
         case .transactionID(let id)?: self = .command(.id(id))
         case .consistency(let level)?: self = .command(.consistency(level))

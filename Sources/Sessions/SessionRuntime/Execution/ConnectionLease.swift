@@ -13,6 +13,7 @@ final class ConnectionLease {
     static let commitWaitStates: Set<String> = [
         "Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit",
     ]
+    static let commitSQL: [UInt8] = Array("COMMIT AND NO CHAIN NO RELEASE".utf8)
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checksPerAckTimeout = 4
     private static let killRepeatMs: Int = 100
@@ -36,7 +37,7 @@ final class ConnectionLease {
     /// The record of the statement that was sent, if it may be DDL.
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// Whether the statement may be DDL, which must not be killed at any moment.
-    var mayDefine: Bool = false
+    private(set) var mayDefine: Bool = false
     /// Set while DDL waits for its locks outside the server's queue.
     var isWaitingAside: Bool = false
     /// The reply that is being received.
@@ -112,7 +113,15 @@ final class ConnectionLease {
         }
     }
 
+    /// Call this before a statement that may be DDL, or may change an account.
+    func definitionWillChange() {
+        guard isActive, !exchange(&mayDefine, with: true) else { return }
+        environment.sharedState.definitionsClock.changeBegan()
+        environment.callDelegate({ $1($0.announceDefinitions()) }, done: { (_: Void) in })
+    }
+
     func end() {
+        if isActive, mayDefine { environment.sharedState.definitionsClock.changeEnded() }
         isActive = false
         replyStream = nil
         cancelCommitTimeoutCheck()
@@ -136,7 +145,7 @@ final class ConnectionLease {
     /// Commits the open transaction. `done` is called even after the lease has ended, because the node must still
     /// record the commit.
     func commit(done: @escaping (Result<ResultEnd, DatabaseError>) -> Void) {
-        connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), ReplyEnd(done))
+        connection.execute(Self.commitSQL, ReplyEnd(done))
     }
 
     /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs` without

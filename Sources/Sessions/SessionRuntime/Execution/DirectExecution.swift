@@ -65,8 +65,9 @@ final class DirectExecution: ResultSink {
     private var run: Run?
     private var generalPath: GeneralPath?
     private var isInResultSet: Bool = false
-    /// The ID whose INSERT precedes the running COMMIT, until that INSERT is answered.
-    private var pendingCommitID: TransactionID?
+    /// These two outlast a handover.
+    private var directID: DirectID?
+    private var unsentProbe: InsertIDProbe?
     /// One timer serves many statements, because a statement rarely lives to see it.
     private var commitCheckTimer: TimerID?
 
@@ -90,8 +91,9 @@ final class DirectExecution: ResultSink {
         guard let connection = driver.localExecutor.readyConnection, let reach = connections.reach(of: statement),
             reach.isSubset(of: .sequence), mayBegin(statement, route, options)
         else { return false }
-        let commitSQL: [UInt8]? = options.commitID.flatMap { assignCommitID($0, to: statement, on: connection) }
-        guard options.commitID == nil || commitSQL != nil else { return false }
+        let hasID: Bool = options.commitID != nil || options.outcomeID != nil
+        directID = hasID ? DirectID(statement, options, on: connection, environment.outcomes) : nil
+        guard !hasID || directID != nil else { return false }
         driver.executionWillBegin(statement)
         connections.beginUse()
         connections.recordPossibleWrite(statement.classification, on: connection)
@@ -103,20 +105,19 @@ final class DirectExecution: ResultSink {
         let probe: InsertIDProbe? = connections.makeInsertIDProbe(for: statement)
         run = Run(statement, number: number, options, on: connection, probe: probe)
         isInResultSet = false
-        pendingCommitID = options.commitID
         if commitCheckTimer == nil, statement.classification.mayCommit { scheduleCommitCheck() }
         connections.restoreInsertID(on: connection)
-        if commitSQL == nil {
+        if options.commitID == nil {
             connections.markCopiedConditions(in: connection)
         } else {
             connections.copyConditions(of: connection)
         }
-        if let commitSQL {
-            connection.execute(commitSQL, self)
+        if let directID {
+            connection.execute(directID.request, self)
         } else {
             connection.execute(statement.sql, as: statement.form, self)
         }
-        probe?.send(on: connection)
+        if directID?.heldStatement == nil { probe?.send(on: connection) } else { unsentProbe = probe }
         return true
     }
 
@@ -128,23 +129,10 @@ final class DirectExecution: ResultSink {
             return max(lastWrite, shared.sessions.acknowledgedPosition) <= shared.appliedPosition.value
         }
         guard !environment.lacksLease, !shared.gracePeriod.isOpen, options.pinnedValues == nil, !options.isRepetition,
-            options.outcomeID == nil,
+            options.outcomeID == nil || environment.hasNoCountReaders,
             !options.followsSlaveRead || shared.appliedPosition.releasedPosition <= shared.appliedPosition.value
         else { return false }
         return !statement.classification.isWrite || !shared.writeGate.isThrottling
-    }
-
-    /// Returns one request that stores the ID and commits. The server does not run the COMMIT if the INSERT fails.
-    private func assignCommitID(_ id: TransactionID, to statement: Statement, on connection: MariaDBConnection)
-        -> [UInt8]?
-    {
-        guard statement.classification.transactionVerb == .commit(chain: false), connection.inTransaction,
-            connection.allowsMultiStatements, let clock = environment.outcomes.uptimeClock,
-            environment.outcomes.assignID(id, on: connection, obeysFence: true)
-        else { return nil }
-        return Array(OutcomeTable.insertSQL(id, nowMs: clock.uptimeMs(nowMs: EventLoop.nowMs())).utf8) + [
-            UInt8(ascii: ";")
-        ] + statement.sql
     }
 
     private func recordBeginning(on connection: MariaDBConnection) {
@@ -185,6 +173,9 @@ final class DirectExecution: ResultSink {
         statement.options = run.options
         // A second attempt would commit without the ID.
         statement.mayBeRerouted = run.options.commitID == nil
+        if let directID, directID.needsCommit {
+            statement.transactionIDPlan = TransactionIDPlan(committing: directID.id)
+        }
         let lease: ConnectionLease = connections.beginLease(on: run.connection)
         lease.mayCommit = run.statement.classification.mayCommit
         lease.variablesBefore = run.variablesBefore
@@ -197,9 +188,15 @@ final class DirectExecution: ResultSink {
         )
         stream.takeOver(beganNs: beganNs, isInResultSet: isInResultSet)
         generalPath = GeneralPath(statement: statement, lease: lease, stream: stream)
-        if pendingCommitID != nil {
-            TransactionIDRecorder(scope: scope, connections: connections, lease: lease).cancelInsertIfBlocked()
-        }
+        guard let directID, directID.mayBeCut else { return }
+        if run.probe == nil || unsentProbe != nil { run.connection.query("VALUES (1) LIMIT 1") { _ in } }
+        guard !directID.isAutocommit else { return }
+        scope.localState.saveRowCount(0)
+        recorder(for: lease).cancelInsertIfBlocked()
+    }
+
+    private func recorder(for lease: ConnectionLease) -> TransactionIDRecorder {
+        TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
     }
 
     func close() {
@@ -217,6 +214,7 @@ final class DirectExecution: ResultSink {
     var isFull: Bool { generalPath?.stream.isFull ?? (replies.isFull && streamAfterHandOver != nil) }
 
     func columns(_ columns: [ColumnDefinition]) {
+        if let directID, directID.mayBeCut { return directID.connection.fail() }
         // The general path holds back rows that may have a sequence's values.
         if let run, connections.sequenceUse(by: run.statement, beganNs: beganNs) != nil { handOver() }
         if let generalPath { return generalPath.stream.columns(columns) }
@@ -233,25 +231,62 @@ final class DirectExecution: ResultSink {
     func progress(_ report: [UInt8]) { streamAfterHandOver?.progress(report) }
 
     func failed(_ error: DatabaseError) {
+        let stage: DirectID.Stage? = directID?.stage
+        if directID?.mayBeCut == true { directID?.stage = .answered }
         handOver()
         guard let path = generalPath else { return }
-        guard let id = pendingCommitID.take(), !error.lostConnection else { return path.stream.failed(error) }
-        TransactionIDRecorder(scope: scope, connections: connections, lease: path.lease).refuseCommit(
-            path.statement,
-            lacking: id
-        ) {
-            path.stream.failed(error)
+        unsentProbe.take()?.send(on: path.lease.connection)
+        let report: () -> Void = { path.stream.failed(error) }
+        guard let directID, !error.lostConnection else { return report() }
+        switch stage {
+        case .storing? where directID.isAutocommit:
+            guard path.lease.isActive else { return report() }
+            recorder(for: path.lease).refuseWrite(path.statement, lacking: directID.id, error)
+        case .storing?: recorder(for: path.lease).refuseCommit(path.statement, lacking: directID.id, otherwise: report)
+        case .committing?: recorder(for: path.lease).rollBack(then: report)
+        case .running?, .answered?, .committed?, nil: report()
         }
     }
 
     func ended(_ end: ResultEnd) {
-        if pendingCommitID.take() != nil { return }
+        switch directID?.stage {
+        case .storing(1)?: return idWasStored()
+        case .storing(let count)?:
+            directID?.stage = .storing(resultCount: count - 1)
+            return
+        case .running?: directID?.stage = .answered
+        case .committing(let written)?:
+            directID?.stage = .committed
+            return finish(written.committed(by: end))
+        case .answered?, .committed?, nil: break
+        }
         guard let probe = run?.probe, !end.hasMoreResults else { return finish(end) }
         probe.whenAnswered { [self] in finish(end) }
     }
 
+    private func idWasStored() {
+        directID?.stage = .running
+        guard let directID, let statement = directID.heldStatement else { return }
+        if let lease = generalPath?.lease, !lease.isActive || lease.wasInterrupted { return failed(.interrupted) }
+        directID.connection.execute(statement.sql, as: statement.form, self)
+        unsentProbe.take()?.send(on: directID.connection)
+    }
+
+    /// The sender gets the result first, in case this node fails between the commit and the reply.
+    private func commit(_ written: ResultEnd, _ directID: DirectID) {
+        guard written.position == nil, directID.connection.inTransaction else {
+            return streamAfterHandOver?.ended(written) ?? ()
+        }
+        directID.stage = .committing(written: written)
+        TransactionIDRecorder.announce(written, scope)
+        scope.localState.saveRowCount(Int64(clamping: written.affectedRows))
+        directID.connection.execute(ConnectionLease.commitSQL, self)
+    }
+
     private func finish(_ end: ResultEnd) {
         guard let run, canConclude(run, end) else { return streamAfterHandOver?.ended(end) ?? () }
+        if let directID, directID.needsCommit { return commit(end, directID) }
+        directID = nil
         self.run = nil
         recordSuccess(of: run.statement, on: run.connection, gtid: end.position?.gtid)
         var end: ResultEnd = end

@@ -1,4 +1,5 @@
 import ClusterModel
+import Digests
 import MariaDBConnector
 
 /// Follows the changes of a session's account since its connection has logged in.
@@ -6,6 +7,8 @@ final class SessionAccount {
     private let generation: PrivilegeGeneration
     private var account: WatchedAccount?
     private var loginGeneration: UInt64 = 0
+    /// A hash of what the server has matched to find the connection's privileges.
+    private(set) var privilegesHash: UInt64 = 0
     private var checked: (generation: UInt64, change: WatchedAccount.Change?) = (0, nil)
 
     init(_ generation: PrivilegeGeneration) { self.generation = generation }
@@ -20,7 +23,9 @@ final class SessionAccount {
     /// Whether the pool can still log in with the session's credentials.
     var canLogIn: Bool { change == nil || change == .privileges }
 
-    func loggedIn(_ login: LoginFacts) {
+    func loggedIn(_ login: LoginFacts, from host: String?) {
+        let names: [UInt8] = Array("\(login.watchedAccount?.name ?? "")\0\(host ?? "")".utf8)
+        privilegesHash = names.withUnsafeBytes { Digests.xxh3($0, seed: 0) }
         account = login.watchedAccount
         loginGeneration = login.privilegeGeneration
         checked = (loginGeneration, nil)

@@ -131,7 +131,7 @@ final class SessionConnection {
 
     private func adopt(_ connection: MariaDBConnection) {
         owned = connection
-        account.loggedIn(connection.login)
+        account.loggedIn(connection.login, from: scope.identity.account?.clientHost)
         ownedSinceMs = EventLoop.nowMs()
         databaseGeneration = environment.databaseGeneration
         variableDefaults = environment.defaults.variableDefaults

@@ -302,7 +302,7 @@ struct StatementRunner {
         let probe: InsertIDProbe? =
             prepared.unpinSQL == nil ? connections.makeInsertIDProbe(for: statement.statement) : nil
         if let entry = statement.pendingDDL { lease.pendingDDL = entry }
-        lease.mayDefine = statement.mayDefine
+        if statement.mayDefine { lease.definitionWillChange() }
         let stream: ReplyStream = awaitReply(to: prepared, lease, probe)
         if statement.mayDefine,
             let attempts = DDLAttempts(prepared, lease, stream, scope, mode: connections.lexicalMode)

@@ -265,36 +265,40 @@ struct TransactionIDRecorder {
         _ stream: ReplyStream,
         then next: @escaping () -> Void
     ) {
-        let send: (UInt64) -> Void = { id in
-            var result = result
-            result.status?.remove(.inTransaction)
-            result.announce(lastInsertID: id)
-            (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedResult(result))
-        }
         let known = scope.localState.lastInsertID
         guard !stream.hasProbedInsertID,
             StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known)
         else {
-            send(known)
+            Self.announce(result, scope)
             return next()
         }
         connection.query("VALUES (\(StateReader.countColumns)) LIMIT 1") { found in
             if lease.isActive, let row = (try? found.get())?.rows.first {
                 StateReader(scope: scope, lease: lease).saveCounts(row)
                 stream.hasProbedInsertID = true
-                send(scope.localState.lastInsertID)
+                Self.announce(result, scope)
             }
+            next()
+        }
+    }
+
+    static func announce(_ written: ResultEnd, _ scope: SessionScope) {
+        var result: ResultEnd = written
+        result.status?.remove(.inTransaction)
+        result.announce(lastInsertID: scope.localState.lastInsertID)
+        (scope.replies.clientSink as? ForwardedReplies)?.send(.announcedResult(result))
+    }
+
+    func rollBack(then next: @escaping () -> Void) {
+        connection.query(Self.rollbackSQL) { _ in
+            outcomes.transactionEnded(on: connection)
             next()
         }
     }
 
     private func commit(_ end: ReplyStream.End, _ stream: ReplyStream, _ finish: @escaping (ReplyStream.End) -> Void) {
         let rollBack: (DatabaseError) -> Void = { error in
-            if error.lostConnection { return finish(.failure(error)) }
-            connection.query(Self.rollbackSQL) { _ in
-                outcomes.transactionEnded(on: connection)
-                finish(.failure(error))
-            }
+            if error.lostConnection { finish(.failure(error)) } else { self.rollBack { finish(.failure(error)) } }
         }
         if case .failure(let error) = end { return rollBack(error) }
         // A connection that broke after the statement is in no transaction either. Its COMMIT must fail, because
@@ -309,20 +313,19 @@ struct TransactionIDRecorder {
             do throws(DatabaseError) { commit = try result.get() } catch { return rollBack(error) }
             outcomes.transactionEnded(on: connection, commit.position?.gtid)
             stream.gtid = commit.position?.gtid ?? stream.gtid
-            finish(
-                end.map { result in
-                    // The commit's reply has the status and the GTID that the statement would have reported under
-                    // autocommit.
-                    var result = result
-                    result.sessionTrackingData += commit.sessionTrackingData
-                    result.status = result.status.map { $0.subtracting(.inTransaction).union(commit.status ?? []) }
-                    return result
-                }
-            )
+            finish(end.map { $0.committed(by: commit) })
         }
     }
 
     // MARK: Failures
+
+    /// Refuses an autocommit write that has not run, because the ID before it could not be stored.
+    func refuseWrite(_ statement: LocalStatement, lacking id: TransactionID, _ error: DatabaseError) {
+        outcomes.transactionEnded(on: connection)
+        lease.mayCommit = false
+        let isDuplicate: Bool = error.number == OutcomeTable.duplicateKeyErrorNumber
+        refuseAutocommitStatement(statement, isDuplicate ? .alreadyCommitted : .database(error), id)
+    }
 
     /// Refuses a statement that is a transaction of its own. If the ID is committed already, replies with that earlier
     /// commit instead.

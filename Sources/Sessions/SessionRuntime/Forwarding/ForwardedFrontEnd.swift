@@ -67,6 +67,7 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
             bytes = UnsafeRawBufferPointer(rebasing: bytes[(Packet.headerBytes + frame.count)...])
             switch ForwardedRequest(frame) {
             case .runOptions(let options)?: session.setNextOptions(options)
+            case .deferredBegin?: session.forwarded?.beginAnnounced()
             case .statement(let sql, let form)? where bytes.isEmpty:
                 session.beginAtOnce(sql, form)
                 return true
@@ -95,6 +96,7 @@ final class ForwardedFrontEnd: ChannelHandler, FrontEnd, IterationEndWork {
 
     private func accept(_ request: ForwardedRequest?) -> ClientRequest? {
         guard case .endSession? = request else { return session?.accept(request) }
+        session?.forwarded?.senderHasReply()
         // The session is on the stack.
         isSessionEnding = true
         service.environment.loop.runAtIterationEnd(self)

@@ -10,6 +10,7 @@ import PeerProtocol
 import SessionMachine
 import StatementGate
 import TLS
+import Telemetry
 
 /// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the
 /// replies.
@@ -34,6 +35,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var mayCommit = false
     /// It is set while the request is a dump of the binlog.
     private weak var dumpReceiver: (any DumpReceiver)?
+    private var preparation: PreparationShortcut = PreparationShortcut()
     private let onNamedLocksLost: () -> Void
     /// Called when the master has ended the connection between two requests, with whether it has given a reason.
     var onLostWhileIdle: ((_ isDeliberate: Bool) -> Void)?
@@ -54,8 +56,36 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         hasTextRows = execution.statement.form.isText
         mayCommit = execution.statement.classification.mayCommit
         isPlainRead = execution.statement.classification.isPlainRead
-        let client: ForwardingMachine.ClientSettings = clientSettings
-        perform(leaveReplacedMaster() + scope.state.forwarding.execute(execution, for: client))
+        var client: ForwardingMachine.ClientSettings = clientSettings
+        client.takesShortcuts = takesShortcuts
+        let leaving: [ForwardingMachine.Action] = leaveReplacedMaster()
+        if execution.statement.form.isPreparation, leaving.isEmpty, answerPreparation(execution) { return }
+        perform(leaving + scope.state.forwarding.execute(execution, for: client))
+    }
+
+    /// The master is told of each statement of a request, and holds the session's connection for the next.
+    private var takesShortcuts: Bool {
+        scope.gatewayLogin != nil && scope.splitRequest == nil && environment.conditions.savesRoundTrips
+    }
+
+    /// Returns whether the client has got an earlier answer.
+    private func answerPreparation(_ execution: Execution) -> Bool {
+        preparation = PreparationShortcut()
+        guard takesShortcuts, !execution.capturesResult, let user = scope.gatewayLogin?.request.user,
+            let statement = preparation.answer(execution.statement, user: user, scope)
+        else { return false }
+        environment.meter.addSavedRoundTrip(.prepare)
+        scope.replies.prepared(statement)
+        perform([.answer, .finish(.succeeded())])
+        return true
+    }
+
+    /// Returns whether the master has been told of a reset, whose end the client need not wait for.
+    func resetWithoutReply() -> Bool {
+        guard takesShortcuts, let connection, scope.state.forwarding.resetWithoutReply() else { return false }
+        environment.meter.addSavedRoundTrip(.reset)
+        connection.send(.deferredReset)
+        return true
     }
 
     private var clientSettings: ForwardingMachine.ClientSettings {
@@ -164,6 +194,10 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             case .sendOptions(let options): connection?.send(.runOptions(options))
             case .traceDDL: connection?.send(.traceDDL)
             case .permitDDL: connection?.send(.permitDDL)
+            case .sendDeferredBegin:
+                environment.meter.addSavedRoundTrip(.begin)
+                connection?.send(.deferredBegin)
+            case .answer: scope.replies.ended(ResultEnd())
             case .sendInterrupt: connection?.send(.interruption)
             case .disconnect: disconnect()
             case .finish(let outcome): onOutcome.take()?(outcome)
@@ -201,6 +235,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         connection.take()?.close()
         largeRow = ForwardedRow()
         pendingColumns = []
+        preparation = PreparationShortcut()
     }
 
     private func send(_ step: ForwardingStep, on connection: ForwardedConnection) {
@@ -237,6 +272,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
                 mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist
             )
             connection.send(.identity(identity))
+        case .begin: run(Statement.beginSQL)
         case .beginSnapshot: run(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8))
         case .setting(let sql, _): run(sql)
         case .autocommitOff: run(Statement.autocommitOffSQL)
@@ -283,6 +319,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             if report.details?.mayHaveSequenceValues == true {
                 scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)
             }
+            preparation.reportReceived(report.details?.grant, environment.sharedState.preparedAnswers)
             guard let actions = scope.state.forwarding.sessionStateReported(report) else { return protocolViolated() }
             return perform(actions)
         case .sessionBegan(let term): return sessionBegan(in: term)
@@ -368,7 +405,9 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             var row = largeRow
             row.relayChunk(piece, into: scope.replies)
             if connection != nil { largeRow = row }
-        case .prepared(let statement): replies.prepared(statement)
+        case .prepared(let statement):
+            preparation.answerReceived(statement)
+            replies.prepared(statement)
         case .wantsFile(let name): replies.wantsFile(name)
         case .ended(let end):
             // Other sessions must know of the write before this client does.

@@ -31,6 +31,8 @@ package import StatementGate
         by author: String,
         _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
     )
+    /// Tells the gateways the `DefinitionsVersion` now, instead of with the next heartbeat.
+    func announceDefinitions()
     /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)
     /// Whether the log certainly has another transaction at that position, because a failover rolled the original back.
@@ -190,6 +192,7 @@ package final class SessionEnvironment {
         let replay = facts.settings.failover.replay
         conditions.replaysTransactions = replay != .off
         conditions.replaysAutocommitWrites = replay == .all
+        conditions.savesRoundTrips = facts.settings.session.savesRoundTrips
         conditions.allowsStandingDecisions = facts.settings.session.usesDirectPath
         if (facts.masterAddress, facts.epoch, facts.roleChangeCount) != (
             node.masterAddress, node.epoch, node.roleChangeCount

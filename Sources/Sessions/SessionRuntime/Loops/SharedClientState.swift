@@ -15,6 +15,8 @@ package final class SharedClientState: Sendable {
     let privilegedPoolBudget: PoolBudget = PoolBudget(connectionsMax: 32)
     package let privilegeGeneration = PrivilegeGeneration()
     let schema: SharedSchema
+    package let definitionsClock: DefinitionsClock
+    package let preparedAnswers: PreparedAnswers = PreparedAnswers()
     package let outputBudget: OutputBudget
     package let encryption: Encryption
     package let replicas = StockReplicas()
@@ -54,6 +56,7 @@ package final class SharedClientState: Sendable {
         schema: SharedSchema = SharedSchema()
     ) {
         self.schema = schema
+        definitionsClock = DefinitionsClock(schema, privilegeGeneration)
         sequences = SequenceWatch(schema)
         self.pendingDDL = pendingDDL
         self.writeGate = writeGate

@@ -61,6 +61,10 @@ package final class LoopMeter: Sendable {
         return totals
     }
 
+    func addSavedRoundTrip(_ kind: Shortcut) {
+        lockedCounters.withLock { $0.savedRoundTripCounts[kind, default: 0] += 1 }
+    }
+
     func addParkedSession() { lockedCounters.withLock { $0.parkedSessionCount += 1 } }
 
     func addEndedSession(lost kind: StateKind) {

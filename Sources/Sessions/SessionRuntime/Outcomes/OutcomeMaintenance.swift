@@ -6,7 +6,8 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 
-/// Maintains the outcomes table on the master: stores the GTIDs of committed transactions, and deletes expired rows.
+/// Maintains the outcomes table on the master: stores the GTIDs of committed transactions, and deletes the rows that have
+/// expired or that their senders no longer need.
 ///
 /// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class OutcomeMaintenance: TransactionIDKeeper {
@@ -14,6 +15,8 @@ import NodeLogging
     private static let storedRowsMax: Int = 500
     /// One commit must delete more rows than all clients together can add while it waits.
     private static let deletedRowsMax: Int = 4000
+    /// Fewer confirmed IDs are not worth a commit.
+    private static let confirmedRowsMin: Int = 1000
     private static let automaticExpiryIntervalMs: Int = 5000
     private static let expiryIntervalMs = 60_000
     private static let dayMs: UInt64 = 86_400_000
@@ -129,8 +132,10 @@ import NodeLogging
         storeGTIDs { [self] hasMoreGTIDs in
             deleteExpiredRows { [self] hasMoreExpired in
                 deleteAutomaticRows { [self] hasMoreAutomatic in
-                    isQueryRunning = false
-                    if hasMoreGTIDs || hasMoreExpired || hasMoreAutomatic { runRound() }
+                    deleteConfirmedRows { [self] hasMoreConfirmed in
+                        isQueryRunning = false
+                        if hasMoreGTIDs || hasMoreExpired || hasMoreAutomatic || hasMoreConfirmed { runRound() }
+                    }
                 }
             }
         }
@@ -171,6 +176,14 @@ import NodeLogging
             if !isFull { nextExpiryAtMs = EventLoop.nowMs() + min(Self.expiryIntervalMs, Int(keepMs) / 4) }
             done(isFull)
         }
+    }
+
+    /// If the statement fails, its rows stay until they expire.
+    private func deleteConfirmedRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {
+        guard !writesWouldBlock() else { return done(false) }
+        let ids: [TransactionID] = outcomes.takeConfirmedIDs(Self.confirmedRowsMin...Self.deletedRowsMax)
+        guard !ids.isEmpty else { return done(false) }
+        query(OutcomeTable.deleteSQL(ids)) { done($0.failure == nil && ids.count == Self.deletedRowsMax) }
     }
 
     private func deleteAutomaticRows(_ done: @escaping @LoopActor (_ hasMore: Bool) -> Void) {

@@ -9,6 +9,8 @@ import Synchronization
 /// ones.
 package final class OutcomeRegistry: Sendable {
     private static let cachedOutcomesMax = 10_000
+    /// Further IDs stay until they expire.
+    private static let confirmedCountMax: Int = 100_000
 
     private struct State {
         var openTransactions: [TransactionID: IdentifiedTransaction] = [:]
@@ -18,6 +20,7 @@ package final class OutcomeRegistry: Sendable {
         var recentOutcomes = OutcomeCache(entriesMax: OutcomeRegistry.cachedOutcomesMax)
         var uptimeClock: ClusterUptimeClock?
         var fence: OutcomeFence = OutcomeFence()
+        var confirmedIDs: [TransactionID] = []
 
         mutating func recordLoss(of transaction: IdentifiedTransaction) {
             if openTransactions[transaction.id] === transaction { openTransactions[transaction.id] = nil }
@@ -116,6 +119,22 @@ package final class OutcomeRegistry: Sendable {
     /// Call this when the server no longer has these threads.
     func forgetLostConnections(_ ids: some Sequence<UInt>) {
         state.withLock { for id in ids { $0.lostTransactions[id] = nil } }
+    }
+
+    // MARK: Confirmed outcomes
+
+    /// Call this if no node will ask for the outcome of an automatic ID, and no request with it can still arrive.
+    func confirm(_ id: TransactionID) {
+        state.withLock { if $0.confirmedIDs.count < Self.confirmedCountMax { $0.confirmedIDs.append(id) } }
+    }
+
+    /// Removes and returns a number of IDs in that range, or else none.
+    func takeConfirmedIDs(_ counts: ClosedRange<Int>) -> [TransactionID] {
+        state.withLock { state in
+            guard state.confirmedIDs.count >= counts.lowerBound else { return [] }
+            defer { state.confirmedIDs.removeFirst(min(counts.upperBound, state.confirmedIDs.count)) }
+            return Array(state.confirmedIDs.prefix(counts.upperBound))
+        }
     }
 
     // MARK: Cached outcomes

@@ -75,6 +75,12 @@ package enum OutcomeTable {
             """
     }
 
+    /// A scan of the small table would wait for the rows of open transactions, and only this form takes an index hint.
+    static func deleteSQL(_ ids: [TransactionID]) -> String {
+        let list: String = ids.map(\.description).joined(separator: "','")
+        return "DELETE ddbnode.outcomes FROM ddbnode.outcomes FORCE INDEX (PRIMARY) WHERE id IN ('\(list)')"
+    }
+
     /// ER_DUP_ENTRY
     static let duplicateKeyErrorNumber: UInt32 = 1062
 

@@ -55,8 +55,13 @@ final class TransactionReplayer {
 
     func executionBegan() {
         executionBeganAtMs = isRecording ? EventLoop.nowMs() : nil
-        machine.executionBegan(masterGeneration: environment.conditions.masterGeneration)
+        machine.executionBegan(
+            masterGeneration: environment.conditions.masterGeneration,
+            isBeginDeferred: isBeginDeferred
+        )
     }
+
+    private var isBeginDeferred: Bool { inPlace(&scope.state) { $0.forwarding.session.isBeginDeferred } }
 
     /// Returns true if the statement's reply is complete. Otherwise the replayer answers the request later.
     func statementEnded() -> Bool {
@@ -96,7 +101,7 @@ final class TransactionReplayer {
     ///
     /// - Parameter isDeliberate: whether the master is known to have outlived it.
     func connectionLost(isDeliberate: Bool) {
-        guard machine.isRecording else { return }
+        guard machine.isRecording, !isBeginDeferred else { return }
         guard !isDeliberate else { return forfeitLocks() }
         let generation: Int = environment.conditions.masterGeneration
         environment.loop.after(milliseconds: ReplayMachine.changeWaitMs) {

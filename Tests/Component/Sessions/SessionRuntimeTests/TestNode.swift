@@ -128,6 +128,7 @@ import TextProtocol
 
     func publishFacts() {}
     var sessionDelegate: (any SessionDelegate)? { self }
+    func announceDefinitions() {}
     func prepareBinlog(_ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void) { done(nil) }
     func lastPosition(writtenBy serverID: UInt32) -> Position? { nil }
     func retainedEvents(after position: Position) -> RetainedEvents? { nil }
