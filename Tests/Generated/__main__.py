@@ -11,17 +11,36 @@ from collections.abc import Callable, Iterator
 
 from ScriptHarness.checks import CheckError
 
-from . import admin, apply, archive, breaks, ddl, direct, failures, housekeeping, imports, kills, logins, replay, scripts, sessions, variables
+from . import (
+    admin,
+    apply,
+    archive,
+    breaks,
+    ddl,
+    direct,
+    failures,
+    housekeeping,
+    identified,
+    imports,
+    kills,
+    logins,
+    replay,
+    scripts,
+    sessions,
+    shortcuts,
+    variables,
+)
 from .testbed import SETTINGS, ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {
     "apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run, "archive": archive.run, "import": imports.run,
     "direct": direct.run, "logins": logins.run, "housekeeping": housekeeping.run, "variables": variables.run, "ddl": ddl.run,
-    "failures": failures.run, "scripts": scripts.run, "sessions": sessions.run}
+    "failures": failures.run, "scripts": scripts.run, "sessions": sessions.run, "shortcuts": shortcuts.run, "identified": identified.run}
 # In release 0.2.0, these seeds find a crash in a merged cascade (apply 7 and 2), and an upsert that is replayed onto other rows (replay 32).
 # After changing the generator, check that they still do.
 DEFAULT_SEEDS = {"apply": apply.FIXED_SEEDS, "replay": [32], "admin": [1], "breaks": [1], "archive": [1], "import": [1], "direct": [1],
-                 "logins": [1], "housekeeping": [1], "variables": [1], "ddl": [1], "failures": [1], "scripts": [1], "sessions": [1]}
+                 "logins": [1], "housekeeping": [1], "variables": [1], "ddl": [1], "failures": [1], "scripts": [1], "sessions": [1],
+                 "shortcuts": [1], "identified": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -52,7 +71,7 @@ def plan(arguments: argparse.Namespace) -> Iterator[tuple[str, int]]:
         yield from ((name, seed) for name in oracles for seed in arguments.seed or DEFAULT_SEEDS[name])
         return
     # A seed changes little in the oracles admin, breaks, logins, housekeeping and variables, and archive is slow, so the others get most time.
-    cycle = [name for name in oracles if name in ("apply", "replay", "direct", "failures", "scripts", "sessions")] * 7 + oracles
+    cycle = [name for name in oracles if name in ("apply", "replay", "direct", "failures", "scripts", "sessions", "shortcuts")] * 7 + oracles
     deadline, turn = time.monotonic() + 60 * arguments.minutes, 0
     while time.monotonic() < deadline:
         yield cycle[turn % len(cycle)], random.randrange(1000, 1_000_000)

@@ -127,6 +127,8 @@ class Client:
         self.input = self.socket.makefile("rb")
         self.sequence, self.salt, self.id = 0, b"", 0
         self.handles: dict[str, int] = {}
+        # The packets that have described the last prepared statement, without its ID.
+        self.description: list[bytes] = []
         try:
             self.socket.connect(str(address) if isinstance(address, Path) else address)
             self.log_in(user, password, database, collation)
@@ -173,11 +175,13 @@ class Client:
             if first[0] == 255:
                 return self.error(first)
             self.handles[sql], columns, parameters = struct.unpack_from("<IHH", first, 1)
-            for _ in range(columns + bool(columns) + parameters + bool(parameters)):
-                self.receive()
+            self.description = [first[5:], *(self.receive() for _ in range(columns + bool(columns) + parameters + bool(parameters)))]
             return Reply()
         except ConnectionError as error:
             return Reply(CONNECTION_LOST, str(error))
+
+    def unprepare(self, sql: str) -> None:
+        self.send(struct.pack("<BI", 0x19, self.handles.pop(sql)), 0)
 
     def execute(self, sql: str, parameters: Sequence[Value]) -> Reply:
         """Runs a statement through the binary protocol, and prepares it first if necessary."""

@@ -50,7 +50,7 @@ def database_socket(node: Node) -> Path:
 
 def metric(node: Node, name: str) -> int:
     with urllib.request.urlopen(f"http://{node.host}:{node.port + 200}/metrics", timeout=60) as response:
-        found = re.search(rf"^{name} (\d+)", response.read().decode(), re.MULTILINE)
+        found = re.search(rf"^{re.escape(name)} (\d+)", response.read().decode(), re.MULTILINE)
     require(found, f"node {node.number} has no metric {name}")
     return int(found[1]) if found else 0
 

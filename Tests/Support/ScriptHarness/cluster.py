@@ -143,12 +143,12 @@ class Cluster:
             node.start().wait_until_serving()
         return node
 
-    def add_gateway(self, binary: str, **settings: Any) -> Node:
+    def add_gateway(self, binary: str, has_http: bool = False, **settings: Any) -> Node:
         """Starts a gateway, with a key if the cluster has a secret, and does not wait until it serves."""
         master, gateway = self.master(), Node(self.home, 100 + len(self.gateways), binary, None, {})
         gateway.settings = {
             "role": "gateway", "master": master.address, "data": str(gateway.data), "mysql": {"listen": f"{gateway.host}:{gateway.mysql_port}"},
-            "http": {"listen": "off"}, **settings}
+            "http": {"listen": f"{gateway.host}:{gateway.port + 200}" if has_http else "off"}, **settings}
         if "cluster" in self.settings:
             token = re.findall(r"ddb2:\S+", output(master.binary, "token", "create", master.data, "--gateway"))[0]
             gateway.settings["gateway"] = {"key": re.findall(r"ddbkey1:\S+", output(binary, "gateway", "key", token))[0]}
