@@ -3,7 +3,9 @@
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
 source "$root/Tests/Support/ScriptHarness/harness.sh"
-for part in measure servers selects mysql loops writes tls replication failover backlog peers replay gateway network archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
+for part in measure servers selects mysql loops writes tls replication failover backlog peers replay gateway relays network pages archive snapshots node limits; do
+    source "$root/Tests/Benchmarks/Scripts/$part.sh"
+done
 
 usage() {
     cat <<TEXT
@@ -54,6 +56,9 @@ comparisons=(
     gateway-read-write-16 compare_gateway_read_write_16 gateway-memory compare_gateway_memory
     requests-short compare_requests_short requests-persistent compare_requests_persistent
     server-point-select-1 compare_server_point_select_1 server-insert-1 compare_server_insert_1 server-read-write-16 compare_server_read_write_16
+    relays-point-select-16 compare_relays_point_select_16 relays-insert-1 compare_relays_insert_1 relays-insert-16 compare_relays_insert_16
+    relays-write-only-16 compare_relays_write_only_16 relays-read-write-16 compare_relays_read_write_16 sustained compare_sustained
+    network-page-prepared compare_page_prepared network-page-wordpress compare_page_wordpress
     network-near compare_network_near network-far compare_network_far
     visible compare_visible
     catch-up compare_catch_up
@@ -143,11 +148,12 @@ read_arguments "$@"
 packages+=(sysbench python3)
 [ -z "$profile" ] || packages+=(linux-perf)
 for name in $(names); do
-    case $name in mysql-* | half-open | requests-* | server-*) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
+    case $name in mysql-* | half-open | requests-* | server-* | relays-* | sustained) ! chosen "$name" || { packages+=(haproxy openssl); break; } ;; esac
 done
 for name in $(names); do
     case $name in peers-* | network-*) ! chosen "$name" || { packages+=(galera-4 haproxy iproute2); break; } ;; esac
 done
+if chosen network-page-prepared || chosen network-page-wordpress; then packages+=(curl php-cli php-mysql); fi
 install_packages >&2
 need_swift
 if [ -n "${DDBNODE:-}" ]; then ddbnode=$DDBNODE; else build_release >&2; ddbnode=$binary; fi

@@ -34,7 +34,7 @@ build_debug loadgen
 
 say "recording"
 workloads=()
-for name in requests gateway-insert-16 gateway-read-write-16 point-select-16 pipelined-16 mysql-read-write mysql-result; do
+for name in requests relays-insert-16 relays-write-only-16 gateway-insert-16 gateway-read-write-16 point-select-16 pipelined-16 mysql-read-write mysql-result; do
     workloads+=(--only "$name")
 done
 # Each process has a file of its own. Merging into one file multiplies the counts of the functions that several modules share.

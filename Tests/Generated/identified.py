@@ -4,6 +4,7 @@ import itertools
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from ScriptHarness.checks import require, wait
 from ScriptHarness.cluster import Node
@@ -45,17 +46,18 @@ def write(gateway: Node, marks: Iterator[int]) -> dict[int, Reply]:
     return replies
 
 
-def write_beside(bed: Testbed, gateway: Node, marks: Iterator[int], fault: Callable[[threading.Event], None]) -> dict[int, Reply]:
+def write_beside(bed: Testbed, marks: Iterator[int], fault: Callable[[threading.Event], None]) -> dict[int, Reply]:
     """Every acknowledged write must be stored once with the ID that its client got, and no other more than once."""
     is_over = threading.Event()
+    gateways = list(itertools.islice(itertools.cycle(bed.cluster.gateways), WRITERS))
     with ThreadPoolExecutor(WRITERS + 1) as pool:
         faulting = pool.submit(fault, is_over)
         try:
-            replies = {mark: reply for part in pool.map(write, [gateway] * WRITERS, [marks] * WRITERS) for mark, reply in part.items()}
+            replies = {mark: reply for part in pool.map(write, gateways, [marks] * WRITERS) for mark, reply in part.items()}
         finally:
             is_over.set()
         faulting.result()
-    with connect(gateway, "d") as client:
+    with connect(gateways[0], "d") as client:
         require(not (twice := client.rows("SELECT mark FROM t GROUP BY mark HAVING COUNT(*) > 1")), f"these writes are stored twice: {twice}")
         stored = {int(mark or 0): int(key or 0) for mark, key in client.rows("SELECT mark, id FROM t")}
     for mark, reply in replies.items():
@@ -75,28 +77,41 @@ def kill_queries(master: Node, is_over: threading.Event) -> None:
                 return
 
 
+def count_rows(node: Node, table: str) -> int:
+    return int(node.run_in_database(f"SELECT COUNT(*) FROM {table}")[0])
+
+
 def kill_master(bed: Testbed, is_over: threading.Event) -> None:
+    """The master has deleted some IDs by then."""
     master = bed.master()
-    before = metric(master, "ddbnode_direct_statements_total")
-    wait("the writers are under way", lambda: is_over.is_set() or metric(master, "ddbnode_direct_statements_total") > before + 2 * WRITES)
+    before = count_rows(master, "d.t")
+    wait("the writers are under way", lambda: is_over.is_set() or count_rows(master, "d.t") > before + 2 * WRITES)
     master.power_off()
     bed.master()
     bed.revive(master)
 
 
+def write_through_failovers(bed: Testbed, marks: Iterator[int], gateway_binaries: list[str]) -> int:
+    """Every node is the master that is killed once. Returns the number of writes."""
+    bed.master().run("CREATE DATABASE d", TABLE)
+    for binary in gateway_binaries:
+        wait("the gateway serves", partial(connect, bed.cluster.add_gateway(binary, failover={"clientWaitMs": 60000}))).close()
+    replies = write_beside(bed, marks, lambda _: None)
+    direct = metric(bed.master(), "ddbnode_direct_statements_total")
+    require(direct > len(replies), f"only {direct} statements of {len(replies)} transactions took the direct path")
+    wait("the IDs are deleted", lambda: count_rows(bed.slaves()[0], "ddbnode.outcomes") < 1000)
+    for node in bed.nodes:
+        if node is not bed.master():
+            bed.master().run(f".switchover {node.number}")
+        replies |= write_beside(bed, marks, partial(kill_master, bed))
+    errors = [f"{mark}: {reply}" for mark, reply in replies.items() if reply.error and (mark % 4 != 1 or reply.error != ROLLED_BACK)]
+    require(not errors, f"these writes have failed: {errors[:5]}")
+    return len(replies)
+
+
 def run(binary: str, _: int) -> str:
     marks = itertools.count()
     with testbed(binary) as bed:
-        bed.master().run("CREATE DATABASE d", TABLE)
-        gateway = bed.cluster.add_gateway(binary, failover={"clientWaitMs": 60000})
-        wait("the gateway serves", lambda: connect(gateway)).close()
-        calm = write_beside(bed, gateway, marks, lambda _: None)
-        direct = metric(bed.master(), "ddbnode_direct_statements_total")
-        require(direct > len(calm), f"only {direct} statements of {len(calm)} transactions took the direct path")
-        wait("the IDs are deleted", lambda: int(bed.slaves()[0].run_in_database("SELECT COUNT(*) FROM ddbnode.outcomes")[0]) < 1000)
-        for _ in range(3):
-            calm |= write_beside(bed, gateway, marks, lambda is_over: kill_master(bed, is_over))
-        errors = [f"{mark}: {reply}" for mark, reply in calm.items() if reply.error and (mark % 4 != 1 or reply.error != ROLLED_BACK)]
-        require(not errors, f"these writes have failed: {errors[:5]}")
-        killed = write_beside(bed, gateway, marks, lambda is_over: kill_queries(bed.master(), is_over))
-    return f"{len(calm)} writes met three failovers, and {sum(bool(reply.error) for reply in killed.values())} of {len(killed)} were killed"
+        count = write_through_failovers(bed, marks, [binary])
+        killed = write_beside(bed, marks, partial(kill_queries, bed.master()))
+    return f"{count} writes met three failovers, and {sum(bool(reply.error) for reply in killed.values())} of {len(killed)} were killed"

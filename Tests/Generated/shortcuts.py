@@ -24,13 +24,15 @@ SESSION_CHANGED = 1 << 14
 SCHEMA = [f"CREATE USER {user} IDENTIFIED BY '{PASSWORD}'" for user in USERS] + [
     sql for name, kind in zip(DATABASES, ("INT", "TEXT"), strict=True) for sql in (
         f"CREATE DATABASE {name}", f"GRANT ALL ON {name}.* TO app", f"CREATE VIEW {name}.v AS SELECT 1 AS a", f"GRANT SELECT ON {name}.v TO guest",
-        f"CREATE TABLE {name}.t (id INT AUTO_INCREMENT PRIMARY KEY, n TINYINT, `größe` {kind} DEFAULT 1)", f"INSERT INTO {name}.t (n) VALUES (1), (2)",
+        f"CREATE TABLE {name}.t (id INT AUTO_INCREMENT PRIMARY KEY, n TINYINT, `größe` {kind} DEFAULT 1)",
+        f"INSERT INTO {name}.t (n) VALUES (1), (2)",
         f"CREATE FUNCTION {name}.f() RETURNS INT DETERMINISTIC RETURN 1",
         f"CREATE PROCEDURE {name}.hide() CREATE TEMPORARY TABLE t (id INT, n DOUBLE)",
         f"CREATE FUNCTION {name}.hold() RETURNS INT RETURN GET_LOCK('l', 0)")]
 CHANGES = [
     "ALTER TABLE {}.t ADD extra DATE FIRST", "ALTER TABLE {}.t DROP extra", "ALTER TABLE {}.t MODIFY n SMALLINT FIRST",
-    "ALTER TABLE {}.t MODIFY n INT AFTER id", "CREATE OR REPLACE VIEW {}.v AS SELECT 'x' AS b, 2 AS a", "CREATE OR REPLACE VIEW {}.v AS SELECT 1 AS a",
+    "ALTER TABLE {}.t MODIFY n INT AFTER id", "CREATE OR REPLACE VIEW {}.v AS SELECT 'x' AS b, 2 AS a",
+    "CREATE OR REPLACE VIEW {}.v AS SELECT 1 AS a",
     "CREATE OR REPLACE FUNCTION {}.f() RETURNS TEXT DETERMINISTIC RETURN 'f'", "DROP FUNCTION {}.f", "GRANT SELECT ON {}.t TO guest",
     "GRANT SELECT (id, n) ON {}.t TO guest", "REVOKE SELECT ON {}.t FROM guest", "EXECUTE IMMEDIATE 'ALTER TABLE {}.t ADD extra INT'"]
 BEGINS = ["BEGIN", "begin;", "START TRANSACTION", "BEGIN WORK"]

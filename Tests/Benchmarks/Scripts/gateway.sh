@@ -48,6 +48,8 @@ start_secured_cluster() {
 
 run_beside() { "${on[@]}" "$@"; }
 
+settle_requests() { settle "$(node_socket requests)" "$(node_socket requests2)" "$(node_socket requests3)"; }
+
 need_requests() {
     ! is_ready request-servers || return 0
     progress "starting three nodes with a gateway, and one stock server with HAProxy"
@@ -56,7 +58,7 @@ need_requests() {
     start_proxy requests-proxy requests-server
     prepare "$(node_socket requests)"
     prepare "$(server_socket requests-server)"
-    settle "$(node_socket requests)" "$(node_socket requests2)" "$(node_socket requests3)"
+    settle_requests
     touch "$work/request-servers.ready"
 }
 
@@ -86,7 +88,7 @@ compare_server() {
     for ((pair = 1; pair <= pairs; pair++)); do
         progress "$name: pair $pair of $pairs"
         note value "$name" ddbnode "$pair" "$(rate_at requests-gateway "oltp_$1" "$2")"
-        settle "$(node_socket requests)" "$(node_socket requests2)" "$(node_socket requests3)"
+        settle_requests
         note value "$name" against "$pair" "$(rate_at requests-server "oltp_$1" "$2")"
     done
 }

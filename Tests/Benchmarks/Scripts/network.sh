@@ -32,6 +32,7 @@ delete_machines() {
 
 need_network() {
     local side
+    [ "$(id -u)" -eq 0 ] || fail "this comparison needs root, because it creates network namespaces"
     ! is_ready network-clusters || return 0
     progress "starting three nodes with a gateway, and three Galera servers with HAProxy, on four machines"
     need_settings
@@ -69,7 +70,6 @@ network_figure() {
 # compare_network <near|far>
 compare_network() {
     local layout load name pair side order
-    [ "$(id -u)" -eq 0 ] || fail "network-$1 needs root, because it creates network namespaces"
     need_network
     if [ "$1" = far ]; then layout='one server 40 ms away'; kill -USR1 "$(pid_of network)"; else layout='1 ms apart'; kill -USR2 "$(pid_of network)"; fi
     for load in insert:1 read_write:1 point_select:16 insert:16 write_only:16 read_write:16; do

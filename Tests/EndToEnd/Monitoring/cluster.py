@@ -98,6 +98,11 @@ class Cluster(contextlib.ExitStack):
         flags = ["--master", node.address, "--data", self.home / "gateway", "--mysql-listen", f"127.0.0.1:{free_port()}", "--http-listen", http]
         return self.start("gateway", [binary, "--role", "gateway", *flags], env={**os.environ, "DDBNODE_GATEWAY_KEY": key.strip()})
 
+    def retire(self, gateway):
+        end(gateway)
+        wait("the gateway is missing", lambda: json.loads(self.master().fetch("/cluster"))["level"] != "well")
+        require(call(os.environ["DDBNODE"], "gateway", "dismiss", self.master().data, "--all"), "the gateway was not dismissed")
+
     def master(self):
         return wait("a master", lambda: next((node for node in self.nodes if node.fetch("/primary")), None))
 

@@ -115,7 +115,7 @@ class Drill:
         gateway = self.cluster.start_gateway()
         wait("the page lists the gateway", lambda: "0 clients, version" in page.text("gateways"))
         page.picture(self.options.pictures / "gateway.png")
-        end(gateway)
+        self.cluster.retire(gateway)
         wait("the page has forgotten the gateway", lambda: not page.text("gateways"))
 
     def pictures(self, name, page, victims_page):

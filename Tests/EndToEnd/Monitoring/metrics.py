@@ -65,7 +65,7 @@ def run(cluster, _):
     queries = [target["expr"] for panel in json.loads(grafana)["panels"] for target in panel["targets"]]
     for query in queries:
         wait(f"an answer to {query}", lambda: prometheus.query(re.sub(r"\$__\w+", "1m", query).replace("$job", "ddbnode")), 30)
-    end(gateway)
+    cluster.retire(gateway)
     wait("the gateway's alert fires", lambda: "GatewayDown" in prometheus.firing())
     end(prometheus.process)
     print(f"metrics: {len(families)} are clean, {len(alerts)} alerts pass their tests, {len(queries)} queries of Grafana's have answers")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import functools
+import itertools
 import os
 import re
 import shutil
@@ -17,6 +18,8 @@ import urllib.request
 import zlib
 from pathlib import Path
 
+from Generated.identified import write_through_failovers
+from Generated.testbed import Testbed
 from ScriptHarness.checks import CheckError, exit_on_failure, require, wait
 from ScriptHarness.cluster import ROOT, Cluster, Node, cluster
 from ScriptHarness.processes import output
@@ -436,6 +439,16 @@ def follow_manual(commit: str, new: str) -> None:
     print(f"{commit}: the manual's upgrade has kept all settings, and {len(sent)} inserts through gateways got no error", flush=True)
 
 
+def delete_ids_early(commit: str, new: str) -> None:
+    """The release takes a missing ID for a write that has not committed, as a gateway and as a master."""
+    old = release_binary(commit)
+    with cluster(dict(SETTINGS)) as nodes:
+        for binary in (new, old, new):
+            nodes.add(binary)
+        count = write_through_failovers(Testbed(new, nodes), itertools.count(), [old, new])
+    print(f"{commit}: {count} writes through gateways of both releases were stored once in three failovers", flush=True)
+
+
 def replace_views(commit: str, new: str) -> None:
     """The release's unit forbids chown, so its master logs the replacement of a view with an error, and its slave fails with one."""
     with cluster(dict(SETTINGS)) as nodes:
@@ -546,6 +559,7 @@ def main() -> None:
         if commit in PROTOCOLS:
             follow_manual(commit, new)
             roll_forward(commit, new)
+            delete_ids_early(commit, new)
         else:
             meet_early_release(commit, new)
         if commit == "e8fe27b":

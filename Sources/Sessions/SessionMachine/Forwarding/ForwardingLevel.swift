@@ -5,8 +5,8 @@ package enum ForwardingLevel: UInt8, Comparable, Sendable {
     /// UTF-8 if it is not ASCII.
     case fencedRecovery = 3
     /// From release 0.5.0 on, a master can be told that another statement of the client's request follows. It also
-    /// resets a session, judges claims on locks, announces DDL, dumps its binlog, and grants shortcuts. Both sides carry
-    /// named locks and user variables.
+    /// resets a session, judges claims on locks, announces DDL, dumps its binlog, and grants shortcuts. Both sides
+    /// carry named locks and user variables.
     case splitRequests
 
     package static let current: ForwardingLevel = .splitRequests

@@ -19,15 +19,13 @@ package struct ShortcutGrant: Equatable, Sendable {
     /// On the master: decides for a session in this state.
     ///
     /// - Parameter privileges: nil if the connection has a reason of its own against an earlier answer to a PREPARE.
-    package init(_ state: borrowing SessionState, privileges: UInt64?, version: DefinitionsVersion) {
-        let pins: PinReasons = state.local.pins
+    package init(_ state: borrowing LocalState, privileges: UInt64?, version: DefinitionsVersion) {
+        let pins: PinReasons = state.pins
         let isKnown: Bool =
-            !state.local.hasUnreplayableSettings && !state.local.mayHaveRoutineState && !state.isReadOnly
-            && state.local.hasIntactTransactionID && !state.local.transactionFeatures.contains(.xa)
-        // A PREPARE that names a table clears the warnings.
+            !state.hasUnreplayableSettings && !state.mayHaveRoutineState && state.hasIntactTransactionID
+            && !state.transactionFeatures.contains(.xa)
         let isShared: Bool =
             isKnown && pins.subtracting([.transaction, .autocommitOff]).isSubset(of: Self.harmlessPins)
-            && !state.hasLocalConditions
         self.init(
             allowsDeferral: isKnown && pins.isSubset(of: Self.harmlessPins),
             privileges: isShared ? privileges : nil,

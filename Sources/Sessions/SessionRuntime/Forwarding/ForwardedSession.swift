@@ -107,11 +107,15 @@ final class ForwardedSession: IterationEndWork {
         let clock: DefinitionsClock = environment.sharedState.definitionsClock
         let version: DefinitionsVersion = clock.version
         guard own.account.change == nil, !connection.login.isPasswordExpired, !own.hasReachedTemporaryTable,
+            !inPlace(&scope.state, { $0.isReadOnly }),
             !connection.session.tracksTransactionForClient, driver.localExecutor.privilegedConnections?.isInUse != true
         else { return ShortcutGrant(allowsDeferral: false, privileges: nil, version: version) }
-        let isShared: Bool = !clock.isChanging && !connection.status.contains(.inReadOnlyTransaction)
+        // A PREPARE that names a table clears the warnings.
+        let isShared: Bool =
+            !clock.isChanging && !connection.status.contains(.inReadOnlyTransaction)
+            && !inPlace(&scope.state) { $0.hasLocalConditions }
         return inPlace(&scope.state) {
-            ShortcutGrant($0, privileges: isShared ? own.account.privilegesHash : nil, version: version)
+            ShortcutGrant($0.local, privileges: isShared ? own.account.privilegesHash : nil, version: version)
         }
     }
 }

@@ -6,8 +6,8 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 
-/// Maintains the outcomes table on the master: stores the GTIDs of committed transactions, and deletes the rows that have
-/// expired or that their senders no longer need.
+/// Maintains the outcomes table on the master: stores the GTIDs of committed transactions, and deletes the rows that
+/// have expired or that their senders no longer need.
 ///
 /// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class OutcomeMaintenance: TransactionIDKeeper {

@@ -1,5 +1,7 @@
 import ClusterModel
 import MySQLProtocol
+import SessionMachine
+import StatementGate
 import Testing
 import TextProtocol
 
@@ -33,6 +35,17 @@ import TextProtocol
                 #expect(found == end)
             }
         }
+    }
+
+    @Test(arguments: [nil, 0, UInt64.max], [false, true]) func `a report keeps its grant`(hash: UInt64?, flag: Bool) {
+        var details = MasterSessionReport.Details(hasUncopiedVariables: false, lastInsertID: 3, settings: [])
+        details.hasRefusedBegin = !flag
+        details.grant = ShortcutGrant(allowsDeferral: flag, privileges: hash, version: .init(run: 5, changeCount: 9))
+        let report = MasterSessionReport(pins: .variables, lexicalMode: .standard, details: details)
+        guard case .sessionState(let found)? = roundTrip(.sessionState(report)) else {
+            return #expect(Bool(false), "no report")
+        }
+        #expect(found == report)
     }
 
     @Test func `errors keep their code, state and words`() {

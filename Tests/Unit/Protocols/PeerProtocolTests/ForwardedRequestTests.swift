@@ -45,7 +45,7 @@ import Testing
             .runOptions(RunOptions(outcomeID: automaticID)), .filePart([]), .interruption, .reset,
             .checkNames(["a", "b c"]), .claim(MasterTerm(serverID: 257, run: 9)),
             .statement(Array(repeating: 0x20, count: Packet.payloadBytesMax - 1), .text),
-            .kill, .traceDDL, .permitDDL,
+            .kill, .traceDDL, .permitDDL, .deferredBegin, .deferredReset,
             .locks(try #require(CarriedLocks([[0x61], [0x61], [0x20]], term: MasterTerm(serverID: 257, run: 9)))),
             .ddlOutcome(DDLMark(writer: 257, threadID: .max, after: Position(GTID("0-257-9")), title: "ALTER TABLE é")),
             .ddlOutcome(DDLMark(writer: 257, threadID: 1, after: .start, title: "")),

@@ -225,6 +225,7 @@ struct SimulatedSession {
                     DDLMark(writer: 1, threadID: 7, after: .start, title: "ALTER TABLE t")
                 )
             case .sendInterrupt, .closeIdleConnections, .traceDDL, .permitDDL: break
+            case .answer, .sendDeferredBegin: Issue.record("a shortcut is taken without a grant")
             case .connect where fault == .unreachable || !node.knowsMaster:
                 pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
