@@ -124,6 +124,9 @@ class Client:
         self.capabilities = CAPABILITIES | (1 << 10 if interactive else 0)
         self.socket = socket.socket(socket.AF_UNIX if isinstance(address, Path) else socket.AF_INET)
         self.socket.settimeout(seconds)
+        if not isinstance(address, Path):
+            # Otherwise a request after one without a reply waits for a delayed acknowledgement.
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
         self.sequence, self.salt, self.id = 0, b"", 0
         self.handles: dict[str, int] = {}
