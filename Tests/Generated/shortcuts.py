@@ -46,7 +46,8 @@ SETTINGS_SQL = ["SET NAMES latin1", "SET NAMES utf8mb4", "SET sql_mode = 'ANSI_Q
 STATES = [
     "SET autocommit = 0", "SET TRANSACTION READ ONLY", "SET SESSION TRANSACTION READ ONLY", "START TRANSACTION READ ONLY", "LOCK TABLES t WRITE",
     "CREATE TEMPORARY TABLE t (id INT, n DOUBLE)", "CALL hide()", "DO GET_LOCK('l', 0)", "DO hold()", "SET @a = 'text'", "SAVEPOINT s",
-    "SET completion_type = CHAIN", "COMMIT AND CHAIN", "SET sql_mode = 'ORACLE'", "SET session_track_transaction_info = STATE"]
+    "SET completion_type = CHAIN", "COMMIT AND CHAIN", "SET sql_mode = 'ORACLE'", "SET session_track_transaction_info = STATE",
+    "BEGIN NOT ATOMIC SET SESSION TRANSACTION READ ONLY; END"]
 
 
 def masked(reply: Reply) -> Reply:
@@ -227,6 +228,34 @@ def check_failing_begin(nodes: Cluster, gateway: Node) -> None:
     require(nodes.master().run_in_database("SELECT id FROM one.kept WHERE id = 99") == [], "a write has run without its BEGIN")
 
 
+def check_inherited_globals(nodes: Cluster, gateway: Node) -> None:
+    """The type of this column follows from a variable that a session has inherited at its login."""
+    sql = "SELECT GROUP_CONCAT('a')"
+    with app(gateway) as older:
+        older.rows("DO 1")
+        nodes.master().run("SET GLOBAL group_concat_max_len = 100")
+        await_earlier_answer(gateway, older, sql)
+        with app(gateway) as newer:
+            newer.rows("DO 1")
+            newer.prepare(sql)
+            require(newer.description[1] != older.description[1], "a session has got the answer for another's settings")
+
+
+def check_refused_login(nodes: Cluster, gateway: Node) -> None:
+    """A transaction meets a new master after its password has changed. Its error must not wait for repeated logins."""
+    nodes.master().run(f"CREATE USER renewed IDENTIFIED BY '{PASSWORD}'", "GRANT ALL ON one.* TO renewed")
+    with Client((gateway.host, gateway.mysql_port), "one", user="renewed", password=PASSWORD) as client:
+        client.rows("BEGIN")
+        client.rows("INSERT INTO kept VALUES (98)")
+        master = nodes.master()
+        master.run("SET PASSWORD FOR renewed = PASSWORD('another')")
+        master.power_off()
+        require(client.run("INSERT INTO kept VALUES (97)").error, "a former password has logged in")
+    require("password guessing" not in nodes.master().log.read_text(errors="replace"), "the gateway has repeated a refused login")
+    master.start()
+    nodes.wait_until_well()
+
+
 def check_key(nodes: Cluster, gateway: Node) -> None:
     def count_after_requests() -> int:
         before = sum(saved(gateway, request) for request in ("begin", "reset", "prepare"))
@@ -257,6 +286,6 @@ def run(binary: str, seed: int) -> str:
             count = compare_episodes(Random(seed), (reference, place))
         counts = {request: saved(gateway, request) for request in ("begin", "reset", "prepare")}
         require(min(counts.values()) >= 50, f"the gateway has taken only these shortcuts: {counts}")
-        for check in (check_changes_elsewhere, check_changes_of_master, check_failing_begin, check_key):
+        for check in (check_changes_elsewhere, check_changes_of_master, check_failing_begin, check_inherited_globals, check_refused_login, check_key):
             check(nodes, gateway)
     return f"{count} replies are a stock server's, with these shortcuts: {counts}"

@@ -13,6 +13,8 @@ package struct ForwardedState {
     /// and any connection can begin it.
     package internal(set) var isBeginDeferred: Bool = false
     var grant: ShortcutGrant?
+    /// Whether a master has refused the session's last login. Further attempts would count as guessed passwords.
+    package internal(set) var isLoginRefused: Bool = false
     package internal(set) var lastWritePosition = Position.start
     /// The kinds of state that the session has on the master, as reported with the master's last reply.
     package internal(set) var pins: PinReasons = []

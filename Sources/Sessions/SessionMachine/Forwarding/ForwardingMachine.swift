@@ -454,6 +454,7 @@ package struct ForwardingMachine {
             // Another transaction has committed since the client began its snapshot.
             return abandonConnection(reason: "the snapshot cannot move")
         }
+        if case .login = step { session.isLoginRefused = false }
         replayProgress.recordSuccess(step)
         if case .reset = step { return finishExchange(.succeeded()) }
         return sendNextStep()
@@ -497,6 +498,7 @@ package struct ForwardingMachine {
             return abandonConnection(reason: "the master answered \(error.codeAndMessage)")
         case .login:
             resetConnectionState()
+            session.isLoginRefused = error.deniesLogin
             if exchange.endsWithLogin, error.deniesLogin {
                 let message: String =
                     """

@@ -5,8 +5,8 @@ package struct ShortcutGrant: Equatable, Sendable {
 
     /// Whether a plain BEGIN or a reset has nothing to end, and so needs no answer.
     package var allowsDeferral: Bool
-    /// Sessions with the same number have the same privileges. It is nil if a PREPARE may depend on more than those,
-    /// the session's settings and the schema.
+    /// Sessions with the same number have the same privileges and inherited global values. It is nil if a PREPARE may
+    /// depend on more than those, the session's settings and the schema.
     package var privileges: UInt64?
     package var version: DefinitionsVersion
 

@@ -135,7 +135,8 @@ final class LocalExecutor: StatementExecutor {
 
     private func run(_ statement: LocalStatement, with conditions: CopiedConditions) {
         let mode: LexicalMode = connection.lexicalMode
-        if conditions.answer(statement, status: scope.state.statusFlags(reported: nil, mode: mode)) {
+        let access: ServerStatus = connection.owned?.status.intersection(.inReadOnlyTransaction) ?? []
+        if conditions.answer(statement, status: scope.state.statusFlags(reported: nil, mode: mode).union(access)) {
             scope.localState.saveRowCount(-1)
             return statement.onOutcome(.succeeded())
         }

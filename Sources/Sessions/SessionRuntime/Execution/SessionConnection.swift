@@ -34,6 +34,7 @@ final class SessionConnection {
     /// The environment's `databaseGeneration`, and the server's defaults, when the session got its connection.
     private var databaseGeneration: Int = 0
     private var variableDefaults: ServerVariableDefaults = ServerVariableDefaults()
+    private var globalsGeneration: UInt64 = 0
     /// Whether the client knows the connection's own ID, which no other session may then have.
     private var isOwnIDKnown: Bool = false
     private var isListedAsLockHolder = false
@@ -56,6 +57,9 @@ final class SessionConnection {
     private var environment: SessionEnvironment { scope.environment }
     var currentConnection: MariaDBConnection? { lease?.connection ?? owned }
     var isWaitingForPool: Bool { poolWait != nil }
+
+    /// It is the same for connections that have the same privileges, and have inherited the same global values.
+    var origin: UInt64 { account.privilegesHash &+ globalsGeneration }
 
     /// The connection, if it is open and suits the node's role.
     var usableConnection: MariaDBConnection? {
@@ -134,13 +138,18 @@ final class SessionConnection {
         account.loggedIn(connection.login, from: scope.identity.account?.clientHost)
         ownedSinceMs = EventLoop.nowMs()
         databaseGeneration = environment.databaseGeneration
-        variableDefaults = environment.defaults.variableDefaults
+        globalsInherited()
         isOwnIDKnown = false
         hasReachedTemporaryTable = false
         connection.onLostWhileIdle = { [weak self, unowned connection] in
             connection.discard()
             if self?.dropIfUnusable() == false { self?.onLostWithState?() }
         }
+    }
+
+    private func globalsInherited() {
+        variableDefaults = environment.defaults.variableDefaults
+        globalsGeneration = environment.globalsGeneration
     }
 
     private func ownedChanged() {
@@ -443,7 +452,7 @@ final class SessionConnection {
                 if case .failure = $0, self.owned === owned { discardWithSessionState(owned) }
             }
             hasReachedTemporaryTable = false
-            variableDefaults = environment.defaults.variableDefaults
+            globalsInherited()
         } else {
             release()
         }

@@ -115,7 +115,7 @@ final class ForwardedSession: IterationEndWork {
             !clock.isChanging && !connection.status.contains(.inReadOnlyTransaction)
             && !inPlace(&scope.state) { $0.hasLocalConditions }
         return inPlace(&scope.state) {
-            ShortcutGrant($0.local, privileges: isShared ? own.account.privilegesHash : nil, version: version)
+            ShortcutGrant($0.local, privileges: isShared ? own.origin : nil, version: version)
         }
     }
 }

@@ -88,6 +88,8 @@ package final class SessionEnvironment {
     var onConnectionUnused: ((_ clientNumber: UInt64) -> Void)?
     /// A number that changes whenever the open connections no longer suit the node's role.
     private(set) var databaseGeneration: Int = 0
+    /// A number that changes whenever a new connection may inherit other global values.
+    private(set) var globalsGeneration: UInt64 = 0
     /// A connection of the node's administrator account, for queries alongside clients' statements.
     let administratorConnection: ControlConnection
     let orphanedCommits: OrphanedCommits
@@ -256,6 +258,7 @@ package final class SessionEnvironment {
         {
             databaseGeneration += 1
         }
+        globalsGeneration += 1
         database = new
         defaults = new.defaults
         pool.limits = Self.poolLimits(settings, defaults)

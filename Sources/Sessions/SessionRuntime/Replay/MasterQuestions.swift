@@ -66,7 +66,10 @@ struct MasterQuestions {
         }
     }
 
+    private var isLoginRefused: Bool { scope.state.forwarding.session.isLoginRefused }
+
     private func askForOutcome(_ step: ForwardingStep, done: @escaping (TransactionOutcome?) -> Void) {
+        guard !isLoginRefused else { return done(nil) }
         executors.ensureForwardingExecutor().sendStatelessRequest(step) {
             if case .succeeded(_, let fields) = $0 { done(TransactionOutcome(fields)) } else { done(nil) }
         }
@@ -77,7 +80,7 @@ struct MasterQuestions {
         guard environment.role == .master else {
             guard !scope.state.isForwarded else { return done(nil) }
             return executors.ensureForwardingExecutor().sendStatelessRequest(.checkNames(names)) {
-                guard case .succeeded(_, let fields) = $0 else { return done(nil) }
+                guard case .succeeded(_, let fields) = $0 else { return done(isLoginRefused ? true : nil) }
                 done(fields != ForwardingStep.noLastingWritesReply)
             }
         }

@@ -73,7 +73,10 @@ extension StatementParser {
             if try accept(.read), isAt(.write), !global { result.sessionFacts.formUnion(.setsReadWriteMode) }
             if !isAtStatementEnd { try advance() }
         }
-        if global { record(.serverAdministration) } else { recordTransactionVerb(.setCharacteristics) }
+        guard !global else { return record(.serverAdministration) }
+        // A compound statement has no verb, and the server does not report this setting.
+        if isInBody { result.sessionFacts.formUnion(.setsSessionVariable) }
+        recordTransactionVerb(.setCharacteristics)
     }
 
     /// Parses one item of a SET list: `name = value`, NAMES, CHARACTER SET, PASSWORD or ROLE.
