@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// A session's changes to the settings under which the server parses a statement. A nil field has the value of the
 /// login.
 ///
@@ -106,6 +108,6 @@ private struct ParsingValues: Sendable, Equatable {
 
     private static func text(_ sql: [UInt8], containsAny fragments: [String]) -> Bool {
         let lowercase: [UInt8] = sql.map { (0x41...0x5a).contains($0) ? $0 | 0x20 : $0 }
-        return fragments.contains { lowercase.contains(Array($0.utf8)) }
+        return fragments.contains { lowercase.contains(text: $0) }
     }
 }

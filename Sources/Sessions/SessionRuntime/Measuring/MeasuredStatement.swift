@@ -1,3 +1,4 @@
+import ByteCoding
 import EventLoop
 import StatementGate
 import Telemetry
@@ -64,7 +65,7 @@ struct MeasuredStatement: Sendable {
     /// executable comments are excluded, because the server may skip their content.
     var setGlobalDigestText: String? {
         guard classification?.classes.contains(.serverAdministration) ?? false else { return nil }
-        guard !["/*!", "/*M!"].contains(where: { sql.contains(Array($0.utf8)) }) else { return nil }
+        guard !["/*!", "/*M!"].contains(where: { sql.contains(text: $0) }) else { return nil }
         let text = digestText()
         return text.uppercased().hasPrefix("SET ") && !text.uppercased().hasPrefix("SET STATEMENT") ? text : nil
     }

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// A client's `SET session_track_…`, which selects the session state changes that the server reports.
 ///
 /// The node needs every report, so its database connections always track everything. The client's SET is rewritten to
@@ -26,7 +28,7 @@ package struct TrackingSettings: Sendable, Equatable {
     /// may not report.
     package static func untrackedVariables(in sql: [UInt8]) -> [String] {
         let text = sql.map(lowercased)
-        return ["insert_id", "sql_auto_is_null"].filter { text.contains(Array($0.utf8)) }
+        return ["insert_id", "sql_auto_is_null"].filter { text.contains(text: $0) }
     }
 
     /// The values that the node's connections use.

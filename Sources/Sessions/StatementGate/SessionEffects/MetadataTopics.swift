@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// The parts of the server's metadata that a statement reads, among those that can differ between a slave and its
 /// master.
 @usableFromInline package struct MetadataTopics: OptionSet, Sendable {
@@ -32,7 +34,7 @@
         if !Self.indexWords.isDisjoint(with: words) { insert(.indexes) }
         // The name may be part of a LIKE pattern.
         let text = sql.map(lowercased).filter { $0 != UInt8(ascii: "\\") }
-        if ["binlog_snapshot", "gtid_binlog"].contains(where: { text.contains(Array($0.utf8)) }) {
+        if ["binlog_snapshot", "gtid_binlog"].contains(where: { text.contains(text: $0) }) {
             insert(.binlogPosition)
         }
     }

@@ -1,3 +1,5 @@
+import ByteCoding
+
 /// An INSERT that adds each row of its own text or fails, so that the AUTO_INCREMENT values cannot change which rows it
 /// touches.
 ///
@@ -18,7 +20,7 @@ package struct PlainInsert {
     package init?(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
         // The server may skip a version comment. In Oracle mode, a call needs no parenthesis.
         guard kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID), !mode.isOracleMode,
-            !sql.contains(Array("/*!".utf8)), !sql.contains(Array("/*M!".utf8)),
+            !sql.contains(text: "/*!"), !sql.contains(text: "/*M!"),
             let tokens = TokenBuffer(sql, mode: mode), tokens.word(0) == "insert"
         else { return nil }
         var index = ["low_priority", "high_priority"].contains(tokens.word(1)) ? 2 : 1
