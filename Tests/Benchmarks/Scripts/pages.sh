@@ -10,8 +10,7 @@ start_wordpress() {
     cp --remove-destination "$root/Tests/Compatibility/Drivers/applications/wordpress.php" "$folder/wp-config.php"
     choose_port "$name"
     ask_port "$1" 'CREATE DATABASE wordpress'
-    # The installation requests a page from its own server, which needs a second worker.
-    PHP_CLI_SERVER_WORKERS=2 DB_NAME=wordpress DB_USER=bench DB_PASSWORD=$password DB_HOST=127.0.0.1:$(port_of "$1") \
+    DB_NAME=wordpress DB_USER=bench DB_PASSWORD=$password DB_HOST=127.0.0.1:$(port_of "$1") \
         harness spawn "$name" php -S "127.0.0.1:$(port_of "$name")" -t "$folder"
     await_command "$name" wordpress_get "$1" wp-admin/install.php
     wordpress_get "$1" 'wp-admin/install.php?step=2' \
