@@ -47,7 +47,7 @@ extension ClusterTier {
                 // This slave has the longest log, so it wins the election.
                 let stuck = cluster.slave(1)
                 let able = cluster.slave(2)
-                stuck.signalDatabase(SIGSTOP)
+                try stuck.holdDatabase()
                 defer { stuck.signalDatabase(SIGCONT) }
                 try able.stop()
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")

@@ -37,7 +37,7 @@ extension ClusterTier {
                     for sql in ["DO 1"] + example.before { try driver.run(sql) }
                     return driver
                 }
-                Glibc.kill(try #require(cluster.master.databasePID), SIGSTOP)
+                try cluster.master.holdDatabase()
                 let clients = zip(drivers, cases).map { driver, example in
                     nonisolated(unsafe) let session = driver
                     return Background { [sql = example.sql, query = example.query] in

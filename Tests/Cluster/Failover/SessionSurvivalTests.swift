@@ -15,7 +15,7 @@ extension ClusterTier {
             try Cluster.runWithGateway(Self.schema) { cluster, sessions in
                 let readers = try (0..<8).map { _ in try sessions("SELECT v FROM t") }
                 let frozen = [sessions.pid, cluster.master.runningPID].compactMap(\.self)
-                for pid in frozen { kill(pid, SIGSTOP) }
+                for pid in frozen { try Processes.hold(pid) }
                 defer { for pid in frozen { kill(pid, SIGCONT) } }
                 try waitUntil("a successor has acknowledged a write") {
                     guard let successor = cluster.slaves.first(where: { $0.statusField("role") == "master" }) else {
@@ -34,7 +34,7 @@ extension ClusterTier {
                 let opening = ["SET TRANSACTION ISOLATION LEVEL READ COMMITTED", "START TRANSACTION"]
                 let driver = try sessions(opening[0], opening[1], "UPDATE t SET v = v + 1")
                 let before = try cluster.master.root("SELECT @@gtid_binlog_pos")
-                for slave in cluster.slaves { slave.signal(SIGSTOP) }
+                for slave in cluster.slaves { try slave.hold() }
                 do {
                     defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
                     try driver.send("COMMIT")

@@ -46,7 +46,7 @@ extension ClusterTier {
             try Cluster.runWithGateway(Self.schema) { cluster, sessions in
                 let holder = try sessions("BEGIN", Self.lockRow)
                 let gateway = try #require(sessions.pid)
-                kill(gateway, SIGSTOP)
+                try Processes.hold(gateway)
                 do {
                     defer { kill(gateway, SIGCONT) }
                     cluster.master.kill()

@@ -43,7 +43,7 @@ extension ClusterTier {
                 let driver = try Driver(cluster.master, database: "d")
                 let before = try commitCount(slave)
                 let logged = try slave.root("SELECT @@gtid_binlog_pos")
-                slave.signalDatabase(SIGSTOP)
+                try slave.holdDatabase()
                 try driver.run(loop(1...500, "UPDATE counter SET n = n + 1; INSERT INTO entries VALUES (i)"))
                 slave.signalDatabase(SIGCONT)
                 try cluster.waitForSlaves()
@@ -57,7 +57,7 @@ extension ClusterTier {
                     = 0 THEN SET STATEMENT foreign_key_checks = 0 FOR INSERT INTO child VALUES (-i, -i); END IF; IF i \
                     % 50 = 0 THEN ALTER TABLE entries COMMENT 'again'; END IF; INSERT INTO entries VALUES (i)
                     """
-                slave.signalDatabase(SIGSTOP)
+                try slave.holdDatabase()
                 try driver.run(loop(1...200, mixed))
                 slave.signalDatabase(SIGCONT)
                 try cluster.requireSameEverywhere()
@@ -91,7 +91,7 @@ extension ClusterTier {
                 let slave = cluster.slave(1)
                 let client = try cluster.master.connect()
                 try slave.root("SET sql_log_bin = 0; INSERT INTO d.parent VALUES (21)")
-                slave.signalDatabase(SIGSTOP)
+                try slave.holdDatabase()
                 let gtids = try (1...30).map { try client.ok("INSERT INTO d.parent VALUES (\($0))").gtid }
                 slave.signalDatabase(SIGCONT)
                 try waitUntil("it is rebuilt", within: 90) { try slave.status("rebuilds") == "1" }

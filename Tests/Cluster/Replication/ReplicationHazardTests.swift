@@ -30,7 +30,7 @@ extension ClusterTier {
                 try waitUntil("a slave omits its binlog") { try merging.status("binlog.complete") == "no" }
                 try Driver(logging).run("SELECT @@gtid_binlog_pos")
                 let servers = cluster.slaves.map(\.databasePID)
-                merging.signalDatabase(SIGSTOP)
+                try merging.holdDatabase()
                 try Driver(cluster.master, database: "d").run(load)
                 merging.signalDatabase(SIGCONT)
                 try cluster.requireSameEverywhere()

@@ -106,7 +106,7 @@ extension ClusterTier {
                 let id = victim.threadID
                 try Driver(master).run("DELETE FROM d.t WHERE v = 0")
                 try waitUntil("a driver's connection is free") { try master.status("pool.in_use") == "0" }
-                master.signalDatabase(SIGSTOP)
+                try master.holdDatabase()
                 defer { master.signalDatabase(SIGCONT) }
                 let text = String(repeating: "x", count: 4 << 20)
                 let insert = Background {
@@ -154,7 +154,7 @@ extension ClusterTier {
                 for round in 1...5 {
                     try Driver(master).run("DELETE FROM d.t WHERE v = 0")
                     try waitUntil("a driver's connection is free") { try master.status("pool.in_use") == "0" }
-                    master.signalDatabase(SIGSTOP)
+                    try master.holdDatabase()
                     defer { master.signalDatabase(SIGCONT) }
                     let next = Background {
                         _ = try? victim.run("DO \(round)")

@@ -75,6 +75,8 @@ extension NodeProcess: ReachedDatabase {
     /// Stops it where it is, until SIGCONT.
     func hold() throws { try Processes.hold(pid) }
 
+    func holdDatabase() throws { try Processes.hold(try #require(databasePID)) }
+
     func killDatabase() throws { Glibc.kill(try #require(databasePID), SIGKILL) }
 
     var memory: Int { Processes.memory(pid) }
