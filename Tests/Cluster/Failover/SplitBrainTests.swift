@@ -32,10 +32,27 @@ extension LongTier {
         }
 
         private func waitUntilReunited(_ cluster: Cluster, with values: [String]) throws {
-            try waitUntil("all vote again, and have \(values)", within: 90) {
-                cluster.nodes.allSatisfy {
-                    $0.statusField("members") == "1=voter 2=voter 3=voter"
-                        && $0.ask("SELECT v FROM d.t ORDER BY v")?.rows.map { $0[0] } == values
+            let state = { (node: NodeProcess) in
+                let rows = node.ask("SELECT v FROM d.t ORDER BY v")?.rows.map { $0[0] ?? "NULL" }
+                return "\(node.statusField("members") ?? "no members") with \(rows ?? ["no answer"])"
+            }
+            do {
+                try waitUntil("all vote again, and have \(values)", within: 90) {
+                    cluster.nodes.allSatisfy { state($0) == "1=voter 2=voter 3=voter with \(values)" }
+                }
+            } catch {
+                let found = cluster.nodes.map { "\($0.end ?? $0.name): \(state($0)), \($0.health ?? "no health")" }
+                throw NotInTime(description: "\(error); \(found.joined(separator: "; "))")
+            }
+        }
+
+        /// A write of the node's own just before its crash counts as a client's, so none may still be due.
+        private func waitUntilMemoryTableIsCopied(by master: NodeProcess) throws {
+            try waitUntil("it has written the rows of the MEMORY table") {
+                let file = try master.root("SHOW MASTER STATUS").prefix { !$0.isWhitespace }
+                let writer = try master.root("SELECT @@server_id")
+                return try master.root("SHOW BINLOG EVENTS IN '\(file)'").split(separator: "\n").contains {
+                    $0.contains("\tQuery\t\(writer)\t") && $0.contains("DROP TABLE `ddbnode`.`memory_copy`")
                 }
             }
         }
@@ -90,6 +107,7 @@ extension LongTier {
             try runSplit { cluster, forced, others in
                 for node in others { node.kill() }
                 try force(forced)
+                try waitUntilMemoryTableIsCopied(by: forced)
                 try forced.root("INSERT INTO d.m VALUES (1)")
                 try waitUntil("it has stored that no client wrote") {
                     let end: String = try forced.root("SELECT @@gtid_binlog_pos")
