@@ -333,6 +333,8 @@ for name in $tiers; do
     case $name in
         lint | smoke | cluster | long | long: | 11.8 | release) ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
+        # Its hundreds of replays must end within the grace period.
+        generated | generated:housekeeping) alone+=("$name") ;;
         # These measure times or use all cores.
         backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | activity | activity:alter | deployment | rig* | applications | watching | fuzz) alone+=("$name") ;;
         *) scripted+=("$name") ;;
@@ -364,7 +366,7 @@ passed=() failed=() skipped=() scratch=$(mktemp -d)
 trap 'end_children $$; rm -rf "$scratch"' EXIT
 # The linter runs while the build fetches and plans.
 if wants lint; then mkdir -p .build; begin lint; fi
-if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|watching|activity|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
+if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|generated|watching|activity|migration|backup || $selection =~ ClusterTests|\ all ]]; then say "== build"; build ddbnode; fi
 if wants faults; then build campaign; fi
 if wants benchmark; then build loadgen; fi
 if wants release; then build_release; fi

@@ -159,7 +159,7 @@ def cases() -> Iterator[tuple[str, Case]]:
         yield f"pings beyond limits.idleMs with a user variable{state}", partial(keep_alive, [*statements, "SET @kept = 1"])
         yield f"pings beyond limits.idleMs with a named lock{state}", partial(keep_alive, [*statements, "DO GET_LOCK(CONCAT(UUID()), 0)"])
         yield f"pings beyond wait_timeout{state}", partial(keep_alive, ["SET wait_timeout = 3", *statements])
-        # Gateway.md says that a gateway serves no binlog. The second byte is zero, so a command that has an argument finds an empty or a short one.
+        # The second byte is zero, so a command that has an argument finds an empty or a short one.
         for code in range(256 if not statements else 32):
             for payload in [bytes([code])] + [bytes([code, 0])] * (code < 32):
                 if code != BINLOG_DUMP:
@@ -190,7 +190,9 @@ def check(binary: str, settings: dict[str, Any]) -> tuple[str, list[str]]:
         # A server counts a ping as activity, so the master's port is no model if it loses the session too.
         wrong += [f"  at the master, {title} gives {expected.result()[-1]}" for title, (expected, _) in runs
                   if title.startswith("pings") and any(reply.startswith("error") for reply in expected.result())]
-        with connect(addresses[1]) as client:
-            if (reply := client.request(struct.pack("<BIHI", BINLOG_DUMP, 4, 1, 77))).error != 1236:
-                wrong.append(f"  through a gateway, COM_BINLOG_DUMP gives {reply} instead of error 1236")
+        # A gateway serves the binlog, so only a file that no master has is an error.
+        for address in addresses:
+            with connect(address) as client:
+                if (reply := client.request(struct.pack("<BIHI", BINLOG_DUMP, 4, 1, 77) + b"missing.000001")).error != 1236:
+                    wrong.append(f"  at port {address[1]}, COM_BINLOG_DUMP of a missing file gives {reply} instead of error 1236")
     return f"{len(results)} sequences of commands through a gateway", wrong

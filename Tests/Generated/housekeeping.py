@@ -30,6 +30,8 @@ MOMENTS = {None: "it was answered", 0: "the request is lost", 1: "the reply is l
 LOGINS = ("LOGIN", "COM_CHANGE_USER")
 # A gateway answers these by itself, so they cannot be in flight.
 LOCAL_COMMANDS = ("COM_PING", "COM_SET_OPTION", "COM_STMT_RESET", "COM_STMT_CLOSE", "COM_RESET_CONNECTION")
+# It answers these too if they have nothing to end. The transaction must then begin on the next master.
+DEFERRED = {(text, state) for text in ("BEGIN", "START TRANSACTION", "start transaction;") for state in ("new", "used")}
 # A node has its own default for wait_timeout, so the probe asks only for the value that a driver sets.
 PROBE = ("SELECT @@autocommit, @@in_transaction, DATABASE(), CURRENT_USER(), @@tx_isolation, @@tx_read_only, @@time_zone, @@sql_mode, "
          "@@character_set_client, @@collation_connection, @@character_set_results, @@wait_timeout = 2147483")
@@ -176,7 +178,7 @@ def kill_master(all_sessions: list[Session], master: Node, wire: Relay) -> int:
                 require(settled.wait(PATIENCE_SECONDS), f"{session.request.text} is neither answered nor held")
             count = sum(not request.done() for request in requests)
             early = [session.request.text for session, request in zip(all_sessions, requests, strict=True)
-                     if request.done() and session.moment in (0, 1)]
+                     if request.done() and session.moment in (0, 1) and (session.request.text, session.state) not in DEFERRED]
             require(not early, f"these requests were answered before the kill: {early}")
             master.power_off()
         finally:
