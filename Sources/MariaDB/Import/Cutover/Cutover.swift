@@ -234,12 +234,15 @@ struct Cutover {
         let statements = record.list(.restore)
         if !statements.isEmpty {
             let source = try record.source(cluster).connect()
-            // A statement for which the account lacks the privilege has no change to undo.
+            // No failure may keep the source read-only, because the cluster refuses writes too.
+            var firstFailure: OperationFailure?
             for sql in statements {
                 do throws(OperationFailure) { try source.run(sql) } catch {
-                    if error.number != accessDeniedNumber { throw error }
+                    // A statement for which the account lacks the privilege has no change to undo.
+                    if error.number != accessDeniedNumber { firstFailure = firstFailure ?? error }
                 }
             }
+            if let firstFailure { throw firstFailure }
         }
         try record.connection.run(ReverseReplication.dropAccountSQL)
     }

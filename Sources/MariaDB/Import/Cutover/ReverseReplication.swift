@@ -56,6 +56,7 @@ struct ReverseReplication {
             )
         }
         let variables: [String: String] = try source.variables()
+        try Self.requireChangeableSettings(of: source, variables)
         let replicas: (effect: String, fix: String)? = Self.effectOnReplicas(of: source, variables)
         if let replicas, variables["log_slave_updates"] != "ON", !accepted.contains("replicas") {
             throw OperationFailure(
@@ -75,6 +76,19 @@ struct ReverseReplication {
         target = record.connection
         self.address = address
         self.password = cluster.settings.hasAccounts ? "DDb-0_" + password : ""
+    }
+
+    /// Assigns each setting its present value, so that a refusal comes before the source is read-only.
+    private static func requireChangeableSettings(of source: BlockingConnection, _ variables: [String: String])
+        throws(OperationFailure)
+    {
+        for (name, _) in settings {
+            do throws(OperationFailure) { try source.run(assignment(name, variables[name] ?? "")) } catch {
+                let isGaleraID: Bool = name == "server_id" && variables["wsrep_gtid_mode"] == "ON"
+                throw error.explaining("the source needs another \(name) to follow the cluster")
+                    .adding("\(isGaleraID ? "turn its wsrep_gtid_mode off, or " : "")leave out --reverse")
+            }
+        }
     }
 
     /// Returns nil if the source has no replica, or does not reveal that.
