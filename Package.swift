@@ -612,9 +612,9 @@ let package = Package(
     name: "ddbnode",
     products: [.executable(name: "ddbnode", targets: ["ddbnode"])],
     dependencies: [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
-        .package(url: "https://github.com/apple/swift-collections", from: "1.1.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
+        .package(url: "https://github.com/apple/swift-argument-parser", exact: "1.8.2"),
+        .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0"),
+        .package(url: "https://github.com/apple/swift-log", exact: "1.16.2"),
     ],
     targets: product + tools + selectedTests + (Context.environment["DDBNODE_FUZZ"] == "1" ? [fuzzer] : [])
 )

@@ -29,7 +29,7 @@ if ldd "$binary" | grep -q libswift; then fail "$binary needs the Swift runtime;
 
 time=$(git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s)
 read -r _ release commit < <("$binary" --version)
-version=${DDBNODE_DEB_VERSION:-$release+$(date -u -d "@$time" +%Y%m%d.%H%M%S).${commit//[^0-9a-z]/}}
+version=${DDBNODE_DEB_VERSION:-$release~$(date -u -d "@$time" +%Y%m%d.%H%M%S).${commit//[^0-9a-z]/}}
 maintainer="${DEBFULLNAME:-ddbnode project} <${DEBEMAIL:-packages@ddbnode.invalid}>"
 output=$root/.build/package
 work=$(mktemp -d)

@@ -28,7 +28,7 @@ The short form:
   operations     the package's files, its upgrade and removal, backups, rotations, a new machine and a second site
   alarms         a lost slave, gateway, repository, disk and majority give one alarm each, and \$MINUTES (default: 0) of routine work none
   playbook       the manual's Ansible playbook, twice
-  upgrade        a rolling upgrade from the latest release, and a restore of the archive that both have written
+  upgrade        a signed apt repository, a rolling upgrade from the latest release and back, and a restore of the archive that both have written
   keepalived     the manual's example moves a virtual IP
   distance       a slave without a vote, 40 ms away, delays no commit and causes no election for \$MINUTES (default: 1)
 
@@ -79,6 +79,7 @@ if wants frameworks; then packages+=(python3-dev python3-venv gcc libestr0 libfa
 if wants keepalived; then packages+=(keepalived); fi
 if wants playbook; then packages+=(ansible-core); fi
 if wants incidents; then packages+=(strace); fi
+if wants upgrade; then packages+=(gnupg apt-utils); fi
 if wants percona; then packages+=(percona-toolkit); fi
 install_packages
 unpacked=$root/.build/compatibility/packages

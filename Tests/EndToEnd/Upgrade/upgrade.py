@@ -23,10 +23,8 @@ from Generated.testbed import Testbed
 from ScriptHarness.checks import CheckError, exit_on_failure, require, wait
 from ScriptHarness.cluster import ROOT, Cluster, Node, cluster
 from ScriptHarness.processes import output
-from ScriptHarness.releases import LATEST, release_binary
+from ScriptHarness.releases import LATEST, RELEASES, release_binary
 
-# Oldest first.
-RELEASES = ["92cd3bd", "0543cd3", "a461fd2", "e8fe27b", "205324c"]
 # The releases that run in one cluster with this build, and their protocol versions.
 PROTOCOLS = {"205324c": "4"}
 ADVICE = "through 0.4.0, or stop all nodes"

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -13,7 +14,9 @@ from .cluster import ROOT
 from .processes import output
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "ddbnode")
-LATEST = "205324c"
+# The oldest comes first.
+RELEASES = [line.split()[0] for line in (ROOT / "scripts/releases.txt").read_text().splitlines()]
+LATEST = RELEASES[-1]
 
 
 @contextlib.contextmanager
@@ -25,11 +28,20 @@ def checkout(commit: str) -> Iterator[Path]:
         yield Path(source)
 
 
+def pin_dependencies(manifest: Path) -> None:
+    """Early releases take the newest version of each library, so they get the exact ones of this checkout."""
+    text = manifest.read_text()
+    for url, version in re.findall(r'url: ("[^"]+"), exact: ("[^"]+")', (ROOT / "Package.swift").read_text()):
+        text = re.sub(rf'{re.escape(url)}, from: "[^"]+"', f"{url}, exact: {version}", text)
+    manifest.write_text(text)
+
+
 def release_binary(commit: str) -> str:
     binary = CACHE / "releases" / commit / "ddbnode"
     if not binary.exists():
         print(f"building {commit}; this takes a few minutes, once", flush=True)
         with checkout(commit) as source:
+            pin_dependencies(source / "Package.swift")
             flags = ["-debug-info-format", "none", "--disable-index-store", "--static-swift-stdlib"]
             output("swift", "build", *flags, "--product", "ddbnode", cwd=source, seconds=3600)
             binary.parent.mkdir(parents=True, exist_ok=True)
