@@ -2,15 +2,17 @@
 # Installs what is missing, lints, builds and runs the tests: the default tiers, or those named.
 set -euo pipefail
 source "$(dirname "$0")/lib/common.sh"
+source "$(dirname "$0")/lib/results.sh"
 
-default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top alarms readers:short'
+default_parts='backup:manual backup:stores-access migration:manual migration:adopt migration:accounts migration:export activity:top alarms readers:short packaging guarantees:table'
 # The unit and component suites that try thousands of generated inputs, or start many servers.
 exhaustive='Simulation|BrokenRule|Fuzz|HostilePackets|Packet|StandingDecision|WholeGroups|Archive|JournalDamage'
 exhaustive+='|Snapshot|PrivateServer|ServerProblem|LocalBinlogServer|BinlogReader'
+rig_parts=({suites,clients,applications,operations}{,-11.8} lifetime sharing)
 
 usage() {
     cat <<TEXT
-usage: scripts/test.sh [--all] [--no-skips] [--server 11.8] [tier ...]
+usage: scripts/test.sh [--all] [--resume] [--no-skips] [--server 11.8] [tier ...]
        scripts/test.sh --only PATTERN
 
 The default tiers run every feature end to end at least once:
@@ -36,22 +38,26 @@ The default tiers run every feature end to end at least once:
   activity    ddbnode top through five incidents and with the statements of ORMs, and an ALTER behind open transactions; activity:PART runs one part
   series      upgrades from MariaDB 10.11 to 11.8; series:PART runs one part; needs root
   rig         the package under systemd, with DNS names and a gateway, on MariaDB 10.11 and 11.8; rig:short is its short form,
-              and rig:package two of its scenarios without the optimizer; needs root
+              rig:package two of its scenarios without the optimizer, and rig:PART one of these; needs root:
+              $(echo "${rig_parts[*]}" | fold -sw 130 | sed '2,$s/^/              /')
   suite       some of MariaDB's own test files on a cluster and on a plain server, which must answer alike and leave the slaves equal
   drivers     some tests of Python's frameworks and of MariaDB's client library, through nodes and at a plain server
   capture     a check that nothing can be read in the traffic of a busy cluster; needs root
   benchmark   a benchmark that is too short for figures, in which no answer may be missing or wrong
   options     a check that each common mariadbd option works on a cluster or is refused
-  11.8        the component tier and all cluster tests on MariaDB 11.8, in a Debian 13 root; needs root
+  11.8        the component tier and all cluster tests on MariaDB 11.8, in a Debian 13 root; 11.8:smoke takes only the smoke tests; needs root
   release     all cluster tests on the release binary
   deployment  the container's entry point, the Helm chart and the Spider example; needs root
   watching    Prometheus, a browser and HAProxy through a slave's lag and a failover
+  guarantees  each guarantee's test must fail on a build without its mechanism; guarantees:table only checks the manual's table of them
   fuzz        a minute for each parser of what comes from outside
 
   --only PATTERN  builds and runs only the Swift tests whose module, suite or name matches, such as WitnessTests or 'retention keeps'
+  --resume        leaves out the parts that have passed since the last change of Sources, Package.swift or the package's files
   --no-skips      fails if this machine cannot run a tier, instead of reporting it as skipped
   --server 11.8   runs the component tier and all cluster tests, or the one of component and cluster that is named, on MariaDB 11.8
 
+--all takes many hours, and ends with a table of what has passed on which commit. After an interruption or a failure, --all --resume continues it.
 The scripts in scripts/test/ run one tier with more options. Each has --help.
 TEXT
 }
@@ -149,13 +155,17 @@ suite_filters() { grep -E "^ClusterTests.$1" "$scratch/tests" | grep -vE "${2:-^
 # usage: worker NAME-NUMBER FILTERS SKIPPED [RUNNER...]   Runs a test program for each line of FILTERS that no other worker of NAME has taken.
 worker() {
     say "== $1"
-    local name=$1 filters=$2 number=0 filter status=0
+    local name=$1 filters=$2 number=0 filter status=0 suite result start
     shift 2
     share_databases "${name%-*}"
     while read -r filter <&3; do
         mkdir "$scratch/taken-${name%-*}-$((++number))" 2>/dev/null || continue
         grep -qE -- "${filter:-^$}" "$scratch/tests" || fail "no test of tier ${name%-*} matches $filter"
-        run "$name" "$filter" "$@" | { grep -v '^✔ Test run' || true; } || status=1
+        suite=${filter#*/} result=0 start=$SECONDS
+        suite=${name%-*}:${suite%/}
+        if [ -n "$resumes" ] && has_passed "$suite"; then continue; fi
+        run "$name" "$filter" "$@" | { grep -v '^✔ Test run' || true; } || { result=1; status=1; }
+        record_result "$suite" $result $((SECONDS - start))
     done 3<<<"$filters"
     [ $status -eq 0 ] || fail "tier $name failed; all it printed is in .build/test-$name.log"
 }
@@ -223,6 +233,21 @@ watching() {
     DDBNODE=$root/.build/debug/ddbnode scripts/test/monitoring.sh metrics faults haproxy slowness --minutes 0 --fault lag --fault failover --kills 1
 }
 
+# usage: long_rig PART   Each part has its own machines. A restore at its end gets the archive that the other scenarios have left.
+long_rig() {
+    say "== rig:$1"
+    local arguments
+    case $1 in
+        suites*) arguments=(--long sandbox logins names mysqltest restore) ;;
+        clients*) arguments=(--long drivers replay faults restore) ;;
+        applications*) arguments=(--long applications frameworks percona incidents restore) ;;
+        operations*) arguments=(--long hangs firewall operations alarms playbook upgrade keepalived distance) ;;
+        *) arguments=("$1") ;;
+    esac
+    if [[ $1 == *-11.8 ]]; then arguments+=(--server 11.8); fi
+    scripts/test/rig.sh "${arguments[@]}" 2>&1 | tee ".build/test-rig:$1.log"
+}
+
 part() {
     local smoke slow="\\.($exhaustive)Tests/"
     smoke=$(smoke_filters | paste -sd'|')
@@ -232,27 +257,36 @@ part() {
         long-?) worker "$1" "$(suite_filters "LongTier/($long_suites)/" '')" '' env -u DDBNODE ;;
         release-?) worker "$1" "$(suite_filters '' '')" '' env DDBNODE="$binary" ;;
         11.8-cluster-?) worker "$1" "$(suite_filters '' '')" '' scripts/test/debian13.sh env -u DDBNODE ;;
+        11.8-smoke-?) worker "$1" "$(smoke_filters)" '' scripts/test/debian13.sh env -u DDBNODE ;;
         11.8-component) targets "$1" "^($(test_targets Component | paste -sd'|'))\\." '' scripts/test/debian13.sh ;;
         unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
         unit:* | component:*) targets "$1" "^${1#*:}Tests\\." "$slow" ;;
         exhaustive) targets "$1" "$slow|^($(test_targets Unit/Tools | paste -sd'|'))\\." '' ;;
         upgrade | upgrade:* | series | series:* | activity | activity:*) report "$1" 4 ;;
-        backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/test/$1.sh" ;;
         backup:* | migration:*) report "$1" 1 ;;
         deployment) say "== deployment"; scripts/test/deployment.sh ;;
-        rig) say "== rig"; scripts/test/rig.sh --long; scripts/test/rig.sh --long --server 11.8; scripts/test/rig.sh lifetime; scripts/test/rig.sh sharing ;;
         rig:short) say "== $1"; scripts/test/rig.sh ;;
         rig:package) say "== $1"; scripts/test/rig.sh --unoptimized sandbox replay ;;
-        generated | generated:*) report "$1" 6 ;;
-        options | alarms | readers | readers:short) report "$1" 1 ;;
+        rig:*) long_rig "${1#*:}" ;;
+        generated:*) report "$1" 6 ;;
+        guarantees) share_databases "$1"; report "$1" 20 ;;
+        options | alarms | packaging | guarantees:table | readers | readers:short) report "$1" 1 ;;
         fuzz) say "== fuzz"; scripts/test/fuzz.sh --jobs $((3 * $(nproc))) ;;
         build-tests) build_tests ;;
         *) "$1" ;;
     esac
 }
 
+# A worker records each of its suites instead.
+is_recorded() { [[ ! $1 =~ ^(build-tests|only|(11\.8-)?(smoke|cluster|long|release)-[0-9])$ ]]; }
+
 begin() {
+    if [ -n "$resumes" ] && is_recorded "$1" && has_passed "$1"; then
+        say "== $1 has passed before"
+        return
+    fi
     rm -f ".build/test-$1.log"
+    began[$1]=$SECONDS
     part "$1" &
     running[$!]=$1
 }
@@ -266,6 +300,7 @@ leave_running() {
             ! kill -0 "$pid" 2>/dev/null || continue
             status=0
             wait "$pid" || status=$?
+            if is_recorded "${running[$pid]}"; then record_result "${running[$pid]}" $status $((SECONDS - began[${running[$pid]}])); fi
             case $status in
                 0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
                 77) if [ -n "$may_skip" ]; then skipped+=("${running[$pid]}"); else failed+=("${running[$pid]}"); fi ;;
@@ -298,13 +333,14 @@ in_memory() {
 cd "$root"
 default="lint unit component smoke $default_parts"
 all='lint unit component smoke exhaustive cluster long faults applications generated backup migration upgrade series activity alarms readers rig suite drivers capture benchmark options 11.8 release'
-all+=' deployment watching fuzz'
+all+=' deployment watching fuzz packaging guarantees'
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
-tiers= server= pattern= long_suites= may_skip=yes
+tiers= server= pattern= long_suites= may_skip=yes resumes= shows_results=
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
-        --all) tiers+=" $all" ;;
+        --all) tiers+=" $all" shows_results=yes ;;
+        --resume) resumes=yes ;;
         --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
         --no-skips) may_skip= ;;
         --only) [ -n "${2:-}" ] && [ -z "$pattern" ] || misused "--only takes one pattern; join several with |"; tiers+=" only" pattern=$2; shift ;;
@@ -316,7 +352,8 @@ while [ $# -gt 0 ]; do
             find Tests/Cluster -name '*.swift' -exec sed -sn '/^extension LongTier {/,/^}/p' {} + | grep -F "struct ${1#*:} " >/dev/null ||
                 misused "no suite ${1#*:} extends LongTier"
             tiers+=" long:" long_suites+=${long_suites:+|}${1#*:} ;;
-        backup:?* | migration:?* | generated:?* | series:?* | activity:?* | upgrade:latest | readers:short | rig:short | rig:package) tiers+=" $1" ;;
+        backup:?* | migration:?* | generated:?* | series:?* | activity:?* | upgrade:latest | readers:short | 11.8:smoke | guarantees:table) tiers+=" $1" ;;
+        rig:?*) [[ " short package ${rig_parts[*]} " == *" ${1#*:} "* ]] || misused "the rig has no part ${1#*:}"; tiers+=" $1" ;;
         *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
     esac
     shift
@@ -331,18 +368,24 @@ if wants long; then long_suites='\w+'; fi
 scripted=() compiled=() alone=() selection=
 for name in $tiers; do
     case $name in
-        lint | smoke | cluster | long | long: | 11.8 | release) ;;
+        lint | smoke | cluster | long | long: | 11.8 | 11.8:smoke | release) ;;
+        # The long tiers run in parts, so that an interruption costs little.
+        rig) alone+=("${rig_parts[@]/#/rig:}") ;;
+        backup | migration) for word in $("scripts/test/$name.sh" --list); do alone+=("$name:$word"); done ;;
+        generated)
+            for word in $(scripts/test/generated.sh --list | grep -vx housekeeping); do scripted+=("$name:$word"); done
+            alone+=(generated:housekeeping) ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
         # Its hundreds of replays must end within the grace period.
-        generated | generated:housekeeping) alone+=("$name") ;;
+        generated:housekeeping) alone+=("$name") ;;
         # These measure times or use all cores.
-        backup | migration | backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | activity | activity:alter | deployment | rig* | applications | watching | fuzz) alone+=("$name") ;;
+        backup:faults* | backup:speed | backup:stores-outage | backup:stores-idle | backup:stores-day | migration:faults | activity | activity:alter | deployment | rig* | applications | watching | fuzz | guarantees) alone+=("$name") ;;
         *) scripted+=("$name") ;;
     esac
     case $name in
         unit | component) selection+=" $(test_targets "${name^}")" ;;
         unit:* | component:*) selection+=" ${name#*:}Tests" ;;
-        smoke | cluster | long | long: | release) selection+=" ClusterTests" ;;
+        smoke | cluster | long | long: | 11.8:smoke | release | guarantees) selection+=" ClusterTests" ;;
         only) selection+=" $(matching_targets | grep . || echo all)" ;;
         exhaustive | 11.8) selection+=" all" ;;
     esac
@@ -351,6 +394,7 @@ if wants smoke; then compiled=(smoke-1 "${compiled[@]}" smoke-{2,3}); fi
 if wants cluster; then compiled+=("$server"cluster-{1,2,3}); fi
 if [ -n "$long_suites" ]; then compiled+=(long-{1,2,3}); fi
 if wants 11.8; then compiled+=(11.8-component 11.8-cluster-{1,2,3}); fi
+if wants 11.8:smoke; then compiled+=(11.8-smoke-{1,2,3}); fi
 if wants release; then compiled+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
 packages+=(python3 tmux systemd procps curl tzdata)
@@ -361,7 +405,8 @@ if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data)
 install_packages
 need_swift
 in_memory
-declare -A running=()
+open_results
+declare -A running=() began=()
 passed=() failed=() skipped=() scratch=$(mktemp -d)
 trap 'end_children $$; rm -rf "$scratch"' EXIT
 # The linter runs while the build fetches and plans.
@@ -370,7 +415,7 @@ if [ ${#scripted[@]} -gt 0 ] || [[ ${alone[*]} =~ applications|generated|watchin
 if wants faults; then build campaign; fi
 if wants benchmark; then build loadgen; fi
 if wants release; then build_release; fi
-if wants 11.8 || [ -n "$server" ]; then scripts/test/debian13.sh mariadbd --version; fi
+if wants 11.8 || wants 11.8:smoke || [ -n "$server" ]; then scripts/test/debian13.sh mariadbd --version; fi
 # In the time that the others leave; what goes wrong is told when it is its turn.
 if wants fuzz; then chrt --idle 0 scripts/test/fuzz.sh --build >/dev/null 2>&1 & fi
 if [ -n "$selection" ]; then
@@ -402,6 +447,7 @@ done
 for name in "${failed[@]}"; do
     grep -s -h -m 1 -A 1 -E '^(✘|BROKEN|FAILED)' ".build/test-$name.log" | cut -c 1-300 | sed "s/^/$name: /" >&2 || true
 done
+if [ -n "$shows_results" ]; then show_results; fi
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
-say "== passed: ${passed[*]:-nothing}"
+[ -n "$shows_results" ] || say "== passed: ${passed[*]:-nothing}"
 [ ${#skipped[@]} -eq 0 ] || say "== skipped, because this machine cannot run them: ${skipped[*]}"

@@ -55,6 +55,7 @@ def parse_arguments() -> argparse.Namespace:
     mode.add_argument("--minutes", type=float, help="start fresh seeds for this long")
     mode.add_argument("--kills", type=int, help="measure the share of plain transactions that are replayed through this many kills of the master")
     mode.add_argument("--imports", type=int, nargs=2, metavar=("FIRST", "COUNT"), help="run the oracle import with this many seeds on one cluster")
+    mode.add_argument("--list", action="store_true", help="print the names of the oracles")
     parser.add_argument("--pool", type=int, metavar="SIZE", help="give each node a pool of this size, which other sessions keep full")
     parser.add_argument("--keep-going", action="store_true", help="continue after a failure")
     arguments = parser.parse_args()
@@ -91,6 +92,9 @@ def attempt(title: str, command: str, test: Callable[[str, int], str], number: i
 
 def main() -> int:
     arguments = parse_arguments()
+    if arguments.list:
+        print(*ORACLES, sep="\n")
+        return 0
     # An exception unwinds the blocks that stop the servers.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if arguments.pool:

@@ -27,14 +27,17 @@ usage: scripts/test/backup.sh [part ...]
   listing             a listing of several pages in MinIO
   speed               a base backup and restore of 1,000 MB, and a replay of 500,000 transactions, beside MariaDB's tools
 
-Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary to test
-instead of building one.
+Without a part, it runs all but speed, which --list prints.
+A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary to test instead of building one.
 TEXT
 }
 
 all=(manual recovery stores damage replay faults tables survivors disks manual-s3 recovery-s3 faults-s3 listing stores-{access,outage,idle,day} {manual,recovery,tables}-11.8)
 for part in "$@"; do
-    case $part in -h | --help) usage; exit 0 ;; esac
+    case $part in
+        -h | --help) usage; exit 0 ;;
+        --list) printf '%s\n' "${all[@]}"; exit 0 ;;
+    esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
 done
 [ $# -gt 0 ] || set -- "${all[@]}"

@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "$0")/../lib/common.sh"
 
 export PYTHONPATH=$root/Tests:$root/Tests/Support
-case " $* " in *" --help "* | *" -h "*) exec python3 -B -m Generated --help ;; esac
+case " $* " in *" --help "* | *" -h "* | *" --list "*) exec python3 -B -m Generated "$@" ;; esac
 # With a given binary, nothing is compiled. The root of scripts/test/debian13.sh already has these packages.
 if [ -n "${DDBNODE:-}" ]; then packages=(mariadb-server-core mariadb-client mariadb-backup); fi
 # The oracle `sessions` needs a login plugin of the full server package.

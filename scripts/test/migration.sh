@@ -28,14 +28,17 @@ usage: scripts/test/migration.sh [part ...]
   versioned    a cluster on MariaDB 11.8 that follows system-versioned tables of an older source; needs root
   speed        the time and memory of a copy of 1,000 MB, beside mariadb-dump; speed-200 copies 200 MB
 
-Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary
-to test instead of building one.
+Without a part, it runs all but speed, which --list prints.
+A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary to test instead of building one.
 TEXT
 }
 
 all=(manual manual-least compare managed revert refusals faults disks adopt accounts export export-master galera mysql manual-11.8 adopt-11.8 versioned)
 for part in "$@"; do
-    case $part in -h | --help) usage; exit 0 ;; esac
+    case $part in
+        -h | --help) usage; exit 0 ;;
+        --list) printf '%s\n' "${all[@]}"; exit 0 ;;
+    esac
     [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
 done
 [ $# -gt 0 ] || set -- "${all[@]}"
