@@ -11,7 +11,7 @@ usage: scripts/images.sh [diagrams] [dashboard]
 Writes the pictures in Docs/Images. Without an argument, it writes all of them.
 
   diagrams    the deployment, a commit, a failover, and the chart of the throughput table in Docs/Performance.md
-  dashboard   a screenshot of a loaded cluster after a failover; it takes about six minutes, and builds the release binary unless \$DDBNODE names one
+  dashboard   a screenshot of a loaded cluster after a failover; it takes about 17 minutes, and builds the release binary unless \$DDBNODE names one
 TEXT
 }
 

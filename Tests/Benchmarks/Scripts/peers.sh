@@ -42,6 +42,11 @@ start_peer_nodes() {
         await "$name" "$(node_at "$name")" >/dev/null
         driver_port "$name" >"$work/$name-drivers.port"
     done
+    name=peers-gateway-drivers
+    choose_port $name
+    beside $name harness spawn $name "$ddbnode" --role gateway --master "127.0.0.1:$(port_of peers)" --data "$work/$name" \
+        --mysql-listen "127.0.0.1:$(port_of $name)" --http-listen off
+    await_command $name "$ddbnode" status "$work/$name"
 }
 
 start_peer_semisync() {
@@ -132,14 +137,16 @@ compare_peers() {
     note row "$name-semisync" "$what, the master's port" semi-sync 1/s higher -
     note row "$name-slave" "$what, a slave's port" Galera 1/s higher -
     note row "$name-slave-proxy" "$what, a slave's port" 'Galera behind HAProxy' 1/s higher -
+    note row "$name-gateway-proxy" "$what, a gateway" 'Galera behind HAProxy' 1/s higher -
     for ((pair = 1; pair <= ${pairs:?}; pair++)); do
         progress "$name: round $pair of $pairs"
         rates[galera]=$(peer_rate peers-galera peers-galera "$1" "$2")
         rates[master]=$(peer_rate peers-drivers peers-drivers "$1" "$2")
         rates[proxy]=$(peer_rate peers-proxy peers-galera "$1" "$2")
         rates[slave]=$(peer_rate peers-slave1-drivers peers-drivers "$1" "$2")
+        rates[gateway]=$(peer_rate peers-gateway-drivers peers-drivers "$1" "$2")
         rates[semisync]=$(peer_rate peers-semisync peers-semisync "$1" "$2")
-        for row in :master:galera -proxy:master:proxy -semisync:master:semisync -slave:slave:galera -slave-proxy:slave:proxy; do
+        for row in :master:galera -proxy:master:proxy -semisync:master:semisync -slave:slave:galera -slave-proxy:slave:proxy -gateway-proxy:gateway:proxy; do
             note value "$name${row%%:*}" ddbnode "$pair" "${rates[$(cut -d: -f2 <<<"$row")]}"
             note value "$name${row%%:*}" against "$pair" "${rates[${row##*:}]}"
         done

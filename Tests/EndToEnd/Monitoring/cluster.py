@@ -92,10 +92,11 @@ class Cluster(contextlib.ExitStack):
         self.callback(end, process)
         return process
 
-    def start_gateway(self, http="off"):
+    def start_gateway(self, http="off", mysql_port=None):
         binary, node = os.environ["DDBNODE"], self.nodes[0]
         key = call(binary, "gateway", "key", json.loads(call(binary, "token", "create", node.data, "--gateway", "--json"))["token"])
-        flags = ["--master", node.address, "--data", self.home / "gateway", "--mysql-listen", f"127.0.0.1:{free_port()}", "--http-listen", http]
+        flags = ["--master", node.address, "--data", self.home / "gateway", "--mysql-listen", f"127.0.0.1:{mysql_port or free_port()}",
+                 "--http-listen", http]
         return self.start("gateway", [binary, "--role", "gateway", *flags], env={**os.environ, "DDBNODE_GATEWAY_KEY": key.strip()})
 
     def retire(self, gateway):

@@ -5,26 +5,29 @@ import time
 
 from Activity import incidents
 from browser import Browser, Page
-from cluster import PASSWORD, USER, end, sysbench, wait
+from cluster import PASSWORD, USER, end, free_port, sysbench, wait
 from Generated.client import Client
 
-# The plot shows a quarter of an hour, in which each phase must be wide enough to see.
-PHASE_SECONDS = 50
+# Six phases fill the quarter of an hour that the plot shows.
+PHASE_SECONDS = 150
 
 
 def run(cluster, options):
     former = cluster.master()
     node = next(node for node in cluster.nodes if node is not former)
 
-    def client():
-        return Client((node.host, node.mysql), "sbtest", user=USER, password=PASSWORD)
+    gateway = ("127.0.0.1", free_port())
+    cluster.start_gateway(mysql_port=gateway[1])
 
+    def client():
+        return Client(gateway, "sbtest", user=USER, password=PASSWORD)
+
+    wait("the gateway serves", client).close()
     with client() as session:
         for sql in incidents.SCHEMA:
             session.rows(sql)
-    cluster.start_gateway()
     work = ["--rate=40", "--threads=4", f"--time={8 * PHASE_SECONDS}", "--db-ps-mode=disable", "--mysql-ignore-errors=all", "oltp_read_write", "run"]
-    load = cluster.start("load", sysbench(node.host, node.mysql, *work))
+    load = cluster.start("load", sysbench(*gateway, *work))
     time.sleep(PHASE_SECONDS)
     with incidents.missing_index(client):
         time.sleep(PHASE_SECONDS)
