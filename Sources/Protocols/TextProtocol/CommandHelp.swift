@@ -74,16 +74,16 @@ package struct CommandHelp: Equatable, Sendable {
         ),
         CommandHelp(
             ".import <action> [<message>]",
-            "Serves ddbnode import of release 0.3.0; .import status shows the import on the master."
+            "Serves ddbnode import of earlier releases; .import status shows the import on the master."
         ),
-        CommandHelp(".backup <action> [<message>]", "Serves the backup commands of release 0.3.0."),
+        CommandHelp(".backup <action> [<message>]", "Serves the backup commands of earlier releases."),
         CommandHelp(
             ".config <action> [<message>]",
-            "Serves ddbnode config of release 0.3.0; .config get shows this node's settings."
+            "Serves ddbnode config of earlier releases; .config get shows this node's settings."
         ),
         CommandHelp(
             ".rotate <action> [<message>]",
-            "Serves ddbnode rotate of release 0.3.0; .rotate certificate renews this node's certificate."
+            "Serves ddbnode rotate of earlier releases; .rotate certificate renews this node's certificate."
         ),
         CommandHelp(".control <json>", "Serves ddbnode config, backup, import and rotate."),
         CommandHelp(".reach <host:port>", "Tries to connect from this node to an address, for ddbnode join."),

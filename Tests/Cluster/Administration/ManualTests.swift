@@ -72,14 +72,27 @@ extension ClusterTier {
                 """
             )
             try #require(links.code == 0, "\(links.output)")
-            defer { _ = run("ddbnode console 127.0.0.1:\(first + 3) -e .shutdown || true; scripts/cluster.sh destroy") }
+            defer { _ = run("scripts/cluster.sh destroy") }
             let started = run(start)
             try #require(started.code == 0, "\(started.output)")
             for (page, number, text) in blocks {
+                // As on an installed machine, a command without an address goes to the first node.
+                let isOperatorsPage = !Self.introductions.contains(page)
+                let machine =
+                    isOperatorsPage ? "ddbnode() { DDBNODE_DATA=$DDB_CLUSTER/node1 command ddbnode \"$@\"; }\n" : ""
+                if isOperatorsPage, number == 1 {
+                    let reset = run(
+                        machine
+                            + "[ $(scripts/cluster.sh address master) = 127.0.0.1:7001 ] || ddbnode switchover --to 1 --yes"
+                            .replacing("7001", with: "\(first)")
+                    )
+                    try #require(reset.code == 0, "each page begins with node 1 as master: \(reset.output)")
+                }
                 let ended = run(
-                    text.replacing(/\b7([012])0([0-4])\b/) {
-                        "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)"
-                    }
+                    machine
+                        + text.replacing(/\b7([012])0([0-4])\b/) {
+                            "\(first + (UInt16($0.1) ?? 0) * 100 + (UInt16($0.2) ?? 1) - 1)"
+                        }
                 )
                 try #require(ended.code == 0, "\(page):\n\(text)\n\(ended.output)")
                 try Files.write(ended.output, to: cluster.root + "/printed")

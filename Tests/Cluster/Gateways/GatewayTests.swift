@@ -44,7 +44,7 @@ extension ClusterTier {
         }
 
         /// `DDBNODE_KILLS` sets the number of kills. A rolling restart follows the first and every fifth after it.
-        @Test func `nor do they when any node is killed, or all are restarted in turn`() throws {
+        @Test func `no client sees an error when any node is killed, or all are restarted in turn`() throws {
             try run { cluster, machines, port in
                 try machines.startGateway(port: port, through: cluster.master)
                 let writers = Writers(port: port)

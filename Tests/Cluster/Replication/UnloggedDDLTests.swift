@@ -76,7 +76,7 @@ extension LongTier {
             }
         }
 
-        @Test func `so is one whose recovery completes DDL that no client has sent`() throws {
+        @Test func `a master whose recovery completes DDL that no client has sent is rebuilt`() throws {
             try run { cluster in
                 nonisolated(unsafe) let master = cluster.master
                 try replaceMaster(

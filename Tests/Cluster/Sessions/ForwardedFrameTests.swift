@@ -114,7 +114,9 @@ extension LongTier {
             }
         }
 
-        @Test func `so is an autocommit write, also if its slave repeats it`() throws {
+        @Test func `an autocommit write that arrives after its rollback is refused, also if its slave repeats it`()
+            throws
+        {
             try run { cluster in
                 let session = try FrameClient(cluster.master)
                 let asking = try FrameClient(cluster.master)

@@ -73,7 +73,7 @@ import Testing
         requireGap { _ = try BinlogImport.run(from: folder.path + "/mariadb", into: files) }
     }
 
-    @Test func `nor is it sent to slaves`() throws {
+    @Test func `a binlog with a gap is not sent to slaves`() throws {
         binlog()
         let file = LogFile(path: folder.path + "/mariadb/binlog.000001", after: .start, end: Position(made[7].gtid))
         let cursor = LogFileCursor(file, after: Position(made[0].gtid))
