@@ -69,7 +69,7 @@ while [ $# -gt 0 ]; do
         -h | --help) usage; exit 0 ;;
         --key) [ -n "${2:-}" ] || misused "--key takes the ID or the address of a key"; key=$2; shift ;;
         --output) [ -n "${2:-}" ] || misused "--output takes a directory"; output=$(realpath -m -- "$2"); shift ;;
-        --trial | --check) [ $mode = release ] || misused "--trial and --check exclude each other"; mode=${1#--} ;;
+        --trial | --check) [ "$mode" = release ] || misused "--trial and --check exclude each other"; mode=${1#--} ;;
         *) misused "unknown argument $1" ;;
     esac
     shift
