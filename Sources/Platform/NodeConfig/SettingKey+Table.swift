@@ -692,7 +692,7 @@ extension SettingKey {
             reloadable: true,
             """
             What continues on a new master without an error: `transactions`, or `all`, which adds autocommit writes \
-            through a slave.
+            through a gateway or a slave.
             """
         ),
         SettingKey(
