@@ -11,14 +11,14 @@ usage: scripts/release.sh [--key KEY] [--output DIRECTORY] [--trial | --check]
 Builds the Debian packages of this commit, and writes them with SHA256SUMS and apt's index files into one directory. Any web server can serve that
 directory as an apt repository. Run this on Debian 12, whose packages also install on Debian 13. Docs/CONTRIBUTING.md has the steps of a release.
 
-It refuses uncommitted changes, a version that is released already or that the changelog or the Helm chart lacks, and a build profile from before
-the previous release.
+It refuses uncommitted changes, a version that is released already or that the changelog or the Helm chart lacks, a build profile from before
+the previous release, and a missing \$DEBEMAIL, which names the packages' maintainer together with \$DEBFULLNAME.
 
   --key KEY            signs the repository and the checksums with this secret key of GnuPG, and adds its public key as ddbnode.gpg
   --output DIRECTORY   a directory that is missing or empty (default: .build/dist, which is replaced)
   --trial              refuses none of the above, and gives the packages a version that sorts before the release's;
                        \$DDBNODE may then name the binary
-  --check              builds nothing, and only says whether this commit can be released
+  --check              builds nothing, and only looks for those obstacles
 
 exit codes: 0 success; 1 refused or failed; 2 wrong command line
 TEXT
@@ -29,7 +29,8 @@ misused() { printf 'release.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 # Prints each reason why this commit cannot be released.
 obstacles() {
     local previous_commit previous_version profile_commit
-    [ -z "$(git status --porcelain)" ] || say "The checkout has changes that are not committed. Commit or remove them."
+    [ -z "$(git status --porcelain)" ] || say "The checkout has changes that are not committed, which git status lists."
+    [[ ${DEBEMAIL:-} =~ ^[^@\ ]+@[^@\ ]+$ ]] || say "\$DEBEMAIL is no address. Set it to one that takes reports of vulnerabilities."
     [ -z "${DDBNODE:-}" ] || say "\$DDBNODE names a binary that may come from another commit. Unset it."
     grep -qxF "## $version" CHANGELOG.md || say "CHANGELOG.md has no section for $version. Add it."
     grep -qxF "appVersion: $version" scripts/container/helm/ddbnode/Chart.yaml || say "The Helm chart is not that of $version. Update Chart.yaml."
@@ -67,14 +68,17 @@ key='' output='' mode=release
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
-        --key) [ -n "${2:-}" ] || misused "--key takes the ID or the address of a key"; key=$2; shift ;;
-        --output) [ -n "${2:-}" ] || misused "--output takes a directory"; output=$(realpath -m -- "$2"); shift ;;
-        --trial | --check) [ "$mode" = release ] || misused "--trial and --check exclude each other"; mode=${1#--} ;;
+        --key) [[ ${2:--} != -* ]] || misused "--key takes the ID or the address of a key"; key=$2; shift ;;
+        --output) [[ ${2:--} != -* ]] || misused "--output takes a directory"; output=$(realpath -m -- "$2"); shift ;;
+        --trial | --check) [ "$mode" = release ] || misused "give only one of --trial and --check"; mode=${1#--} ;;
         *) misused "unknown argument $1" ;;
     esac
     shift
 done
-[ -z "${DDBNODE:-}" ] || DDBNODE=$(realpath -- "$DDBNODE")
+if [ -n "${DDBNODE:-}" ]; then
+    [ -f "$DDBNODE" ] || fail "\$DDBNODE names $DDBNODE, which is no file"
+    DDBNODE=$(realpath -- "$DDBNODE")
+fi
 cd "$root"
 version_file=Sources/Model/ClusterModel/DDBVersion.swift
 version=$(sed -nE 's/.* let text.* = "(.*)"/\1/p' $version_file)
@@ -87,18 +91,21 @@ if [ "$mode" != trial ]; then
 fi
 if [ -e "$output" ] && { [ ! -d "$output" ] || [ -n "$(ls -A "$output")" ]; }; then fail "$output is in use; name a new or an empty directory"; fi
 if [ -n "$key" ]; then
-    gpg --list-secret-keys -- "$key" >/dev/null 2>&1 || fail "GnuPG is missing or has no secret key $key; gpg --list-secret-keys shows its keys"
+    gpg --local-user "$key" --detach-sign <<<test >/dev/null || fail "GnuPG cannot sign with the key $key; gpg --list-secret-keys shows its keys"
 fi
+target=${output:-$root/.build/dist}
+parent=$(dirname "$target")
+until [ -e "$parent" ]; do parent=$(dirname "$parent"); done
+if [ ! -d "$parent" ] || [ ! -w "$parent" ]; then fail "$target cannot be created, because $parent is no writable directory"; fi
 if [ "$mode" = check ]; then
-    say "This commit can be released as $version."
+    say "This script has no objection to releasing this commit as $version."
     exit 0
 fi
 
 packages+=(apt-utils)
 install_packages
-scripts/package.sh >/dev/null
+scripts/package.sh >&2
 # The directory gets its name only when it is complete.
-target=${output:-$root/.build/dist}
 mkdir -p "$(dirname "$target")"
 work=$(mktemp -d "$target.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -12,7 +12,7 @@ packages+=(git)
 install_packages >&2
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export GIT_CONFIG_GLOBAL=/dev/null GNUPGHOME=$work/keys
+export GIT_CONFIG_GLOBAL=/dev/null GNUPGHOME=$work/keys DEBEMAIL=test@ddbnode.invalid
 unset DDBNODE
 version_file=Sources/Model/ClusterModel/DDBVersion.swift chart=scripts/container/helm/ddbnode/Chart.yaml
 
@@ -49,10 +49,12 @@ refuse 'The build profile was recorded before release 1.9.0'
 echo new >scripts/release.profdata
 refuse 'changes that are not committed'
 commit 'its profile'
-[ "$(scripts/release.sh --check)" = 'This commit can be released as 1.10.0.' ] || fail "a correct commit is refused"
+[ "$(scripts/release.sh --check)" = 'This script has no objection to releasing this commit as 1.10.0.' ] || fail "a correct commit is refused"
 DDBNODE=/bin/true refuse 'may come from another commit'
-refuse 'has no secret key nobody@ddbnode.invalid' --key nobody@ddbnode.invalid
+refuse 'cannot sign with the key nobody@ddbnode.invalid' --key nobody@ddbnode.invalid
 refuse 'is in use' --output scripts
+refuse 'is no writable directory' --output CHANGELOG.md/dist
+DEBEMAIL='' refuse 'is no address'
 git clone --quiet --depth 1 "file://$PWD" ../shallow
 cd ../shallow
 refuse 'git fetch --unshallow'

@@ -79,7 +79,7 @@ if wants frameworks; then packages+=(python3-dev python3-venv gcc libestr0 libfa
 if wants keepalived; then packages+=(keepalived); fi
 if wants playbook; then packages+=(ansible-core); fi
 if wants incidents; then packages+=(strace); fi
-if wants upgrade; then packages+=(gnupg apt-utils); fi
+if wants upgrade; then packages+=(gnupg gpgv apt-utils); fi
 if wants percona; then packages+=(percona-toolkit); fi
 install_packages
 unpacked=$root/.build/compatibility/packages

@@ -30,7 +30,7 @@ def make_repository(rig: Rig) -> Path:
     environment = os.environ | {"GNUPGHOME": str(keys), "DDBNODE": str(unpacked / "usr/bin/ddbnode")}
     output("gpg", "--batch", "--passphrase", "", "--quick-generate-key", KEY, env=environment)
     output(ROOT / "scripts/release.sh", "--trial", "--key", KEY, "--output", repository, env=environment)
-    output("gpg", "--verify", "SHA256SUMS.asc", "SHA256SUMS", env=environment, cwd=repository)
+    output("gpgv", "--keyring", "./ddbnode.gpg", "SHA256SUMS.asc", "SHA256SUMS", cwd=repository)
     output("sha256sum", "--check", "SHA256SUMS", cwd=repository)
     output("gpgconf", "--kill", "all", env=environment)
     return repository
@@ -45,7 +45,8 @@ def adding_repository() -> str:
 def install_on_clean_machine(rig: Rig, repository: Path) -> None:
     archive = Path(shutil.make_archive(str(repository), "tar", repository))
     script = f"""mkdir -p /srv/apt/ddbnode; tar -xC /srv/apt/ddbnode -f repository.tar; {adding_repository()}
-        apt-get update; {INSTALL} ddbnode ddbnode-gateway; ! command -v swift || exit 1; ddbnode --version; mariadbd --version"""
+        apt-get update; {INSTALL} ddbnode ddbnode-gateway; ! command -v swift || exit 1
+        mount -t proc proc /proc; trap 'umount /proc' EXIT; ddbnode --version; mariadbd --version"""
     install_layer(rig.home / "apt-layer", rig.node_layers[-1], {"repository.tar": archive}, script)
 
 

@@ -48,9 +48,11 @@ def install_layer(target: Path, clean: Path, files: dict[str, Path], script: str
     (target / "etc/apt/sources.list.d/security.list").write_text(f"deb {mirror} {clean.name.removeprefix('clean-')}-security main\n")
     # The layer need not survive a crash.
     (target / "etc/dpkg/dpkg.cfg.d/unsynced").write_text("force-unsafe-io\n")
-    output("chroot", target, "env", "-u", "TMPDIR", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", f"cd /root; apt-get update; {script}")
-    (target / "etc/machine-id").write_text("")
-    output("umount", target)
+    try:
+        output("chroot", target, "env", "-u", "TMPDIR", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", f"cd /root; apt-get update; {script}")
+        (target / "etc/machine-id").write_text("")
+    finally:
+        output("umount", target)
     return [changes, *below, clean]
 
 
