@@ -426,6 +426,7 @@ def follow_manual(commit: str, new: str) -> None:
             require_values("+03:00 5 32 77")
             if commit == LATEST:
                 # A step that Docs/Upgrading.md lists for the way back belongs here.
+                output(installed, "config", "set", address, "events.alarmDelayMs", "20000")
                 install(release_binary(commit))
                 require_values("+03:00 5 32 77")
         finally:
