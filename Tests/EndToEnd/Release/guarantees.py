@@ -25,7 +25,7 @@ REMOVALS = {
     "each transaction must follow the last": ("Position.swift", "gtid.sequence - 1 == sequence", "gtid.sequence - 1 >= sequence"),
     "rows are compared with their table": ("ShapeChecker.swift", "from: table.columns) {", "from: table.columns), difference.isEmpty {"),
     "changed definitions are compared": ("DefinitionWatch.swift", "guard !isBusy else { return }", "guard isBusy else { return }"),
-    "a slave's read waits for the last write": ("SessionMachine.swift", "appliedPosition < wanted else", "appliedPosition < min(wanted, .start) else"),
+    "a slave's read waits for the last write": ("SessionMachine.swift", "Position < wanted else", "Position < min(wanted, .start) else"),
     "a master reads under a lease": ("ReadPolicy.swift", "case .session where !lacksLease:", "case .session where lacksLease || !lacksLease:"),
     "a replay compares each reply": ("ReplayMachine.swift", "guard isSame, !reply", "guard isSame || isRecording, !reply"),
     "a late claim of locks is refused": ("ReplayMachine.swift", "guard isAccepted, !state", "guard !state"),
