@@ -371,10 +371,11 @@ for name in $tiers; do
         lint | smoke | cluster | long | long: | 11.8 | 11.8:smoke | release) ;;
         # The long tiers run in parts, so that an interruption costs little.
         rig) alone+=("${rig_parts[@]/#/rig:}") ;;
-        backup | migration) for word in $("scripts/test/$name.sh" --list); do alone+=("$name:$word"); done ;;
-        generated)
-            for word in $(scripts/test/generated.sh --list | grep -vx housekeeping); do scripted+=("$name:$word"); done
-            alone+=(generated:housekeeping) ;;
+        backup | migration | generated)
+            parts=$("scripts/test/$name.sh" --list) || fail "the parts of tier $name cannot be listed"
+            for word in $parts; do
+                if [ "$name" = generated ] && [ "$word" != housekeeping ]; then scripted+=("$name:$word"); else alone+=("$name:$word"); fi
+            done ;;
         unit | component | exhaustive | unit:* | component:* | only) compiled+=("$server$name") ;;
         # Its hundreds of replays must end within the grace period.
         generated:housekeeping) alone+=("$name") ;;

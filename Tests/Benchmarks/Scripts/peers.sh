@@ -3,6 +3,9 @@
 #
 # Each side has three servers with default settings, apart from the buffer pool and the durability that Docs/Performance.md states.
 
+# shellcheck source=Tests/Support/galera.sh
+source "$root/Tests/Support/galera.sh"
+
 peer_pool=512M
 peer_nodes=(peers peers-slave1 peers-slave2)
 
@@ -75,16 +78,13 @@ start_galera_server() {
         --wsrep-provider-options="gmcast.listen_addr=tcp://$host:$(port_of "$2-group");ist.recv_addr=$host:$(port_of "$2-transfer")"
 }
 
-# start_galera <name>: starts NAME, NAME2 and NAME3. The others begin as copies of the first, so their state transfer script only has to report that state.
+# start_galera <name>: starts NAME, NAME2 and NAME3. The others begin as copies of the first.
 start_galera() {
-    local name state
+    local name
     start_galera_server "$1" "$1" --wsrep-new-cluster
     stop "$1"
-    state=$(awk '$1 == "uuid:" { uuid = $2 } $1 == "seqno:" { print uuid ":" $2 }' "$work/$1/data/grastate.dat")
     mkdir "$work/$1-bin"
-    printf '#!/bin/sh\ncase "$*" in *donor*) echo "done %s" ;; *) echo "ready 127.0.0.1:1/copied"; sleep 1; echo "%s 0" ;; esac\n' "$state" "$state" \
-        >"$work/$1-bin/wsrep_sst_copied"
-    chmod +x "$work/$1-bin/wsrep_sst_copied"
+    write_copied_transfer "$work/$1/data" "$work/$1-bin"
     for name in "${1}2" "${1}3"; do cp -a "$work/$1" "$work/$name"; done
     start_galera_server "$1" "$1" --wsrep-new-cluster
     for name in "${1}2" "${1}3"; do start_galera_server "$1" "$name"; done

@@ -81,11 +81,8 @@ extension ClusterTier {
                 let machine =
                     isOperatorsPage ? "ddbnode() { DDBNODE_DATA=$DDB_CLUSTER/node1 command ddbnode \"$@\"; }\n" : ""
                 if isOperatorsPage, number == 1 {
-                    let reset = run(
-                        machine
-                            + "[ $(scripts/cluster.sh address master) = 127.0.0.1:7001 ] || ddbnode switchover --to 1 --yes"
-                            .replacing("7001", with: "\(first)")
-                    )
+                    let isFirst = "[ $(scripts/cluster.sh address master) = 127.0.0.1:\(first) ]"
+                    let reset = run("\(machine)\(isFirst) || ddbnode switchover --to 1 --yes")
                     try #require(reset.code == 0, "each page begins with node 1 as master: \(reset.output)")
                 }
                 let ended = run(

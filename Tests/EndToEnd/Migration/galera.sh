@@ -2,6 +2,8 @@
 # Follows "From Galera" in Docs/Migration.md with two Galera nodes, and returns to them.
 # shellcheck source=Tests/EndToEnd/Migration/support.sh
 source "$(dirname "$0")/support.sh"
+# shellcheck source=Tests/Support/galera.sh
+source "$root/Tests/Support/galera.sh"
 
 packages+=(galera-4)
 install_packages
@@ -11,13 +13,8 @@ galera=(--wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-
 provider() { echo "--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:$1;ist.recv_addr=127.0.0.1:$2;gcache.size=64M"; }
 other() { mariadb --no-defaults --socket "$work/other.sock" --default-character-set=utf8mb4 -uroot -N "$@"; }
 is_synced() { "$1" -e "SHOW STATUS LIKE 'wsrep_local_state_comment'" | grep -qw Synced; }
-# The node begins as a copy, and later gets only the writes that it has missed. Its state transfer script therefore only reports its state.
 start_other() {
-    local state
-    state=$(awk '$1 == "uuid:" { uuid = $2 } $1 == "seqno:" { print uuid ":" $2 }' other/grastate.dat)
-    printf '#!/bin/sh\ncase "$*" in *donor*) echo "done %s" ;; *) echo "ready 127.0.0.1:1/copied"; sleep 1; echo "%s 0" ;; esac\n' "$state" "$state" \
-        >bin/wsrep_sst_copied
-    chmod +x bin/wsrep_sst_copied
+    write_copied_transfer other bin
     mariadbd --no-defaults --user="$(id -un)" --datadir="$work/other" --socket="$work/other.sock" --bind-address=127.0.0.1 --port=$other_port \
         "${galera[@]}" "$(provider $((port + 8)) $((port + 9)))" --wsrep-cluster-address="gcomm://127.0.0.1:$((port + 6))" >>other.log 2>&1 &
     pids[other]=$!
@@ -68,3 +65,15 @@ ddbnode import revert "$node" --yes
 start_other
 require_acknowledged old
 require_acknowledged other
+
+say "a cutover without --reverse works with wsrep_gtid_mode"
+stop TERM other
+ddbnode import abort "$node" --yes
+old -e 'SET GLOBAL wsrep_gtid_mode = ON'
+start_writer $source_port 3000000
+ddbnode import start "$node" "${from[@]}"
+await_writes 300
+ddbnode import cutover "$node" --yes | tail -n 1
+stop_writer
+await_position 2
+require_acknowledged stored 2

@@ -62,8 +62,9 @@ source_state=$(old -e 'SELECT @@gtid_binlog_state, @@read_only')
 import abort --yes >/dev/null 2>&1 &
 aborter=$!
 eventually 10 sh -c "mariadb --no-defaults -S node1/mariadb.sock -uroot -e 'SHOW PROCESSLIST' | grep 'metadata lock.*DROP'"
-for state in '%metadata lock' 'User sleep'; do
-    stored 1 -e "KILL $(stored 1 -e "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '$state'")"
+# The node's own queries may wait behind the DROP.
+for condition in "STATE LIKE '%metadata lock' AND INFO LIKE '%DROP%'" "STATE = 'User sleep'"; do
+    stored 1 -e "KILL $(stored 1 -e "SELECT ID FROM information_schema.PROCESSLIST WHERE $condition")"
 done
 wait "$aborter" || import abort --yes >/dev/null
 [ "$(new -e "SHOW DATABASES LIKE 'shop'")" = '' ] || fail "the abort left a database"
