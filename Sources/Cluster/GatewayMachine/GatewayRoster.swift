@@ -1,7 +1,8 @@
 /// The gateways that a cluster expects, so that one that vanishes is noticed.
 ///
 /// Each run of a gateway has a new instance. So a new one succeeds a missing one that has its key, or its name and its
-/// address, provided that it has arrived after that one was last heard.
+/// address, provided that it has arrived after that one was last heard. The entries hold that order as numbers, because
+/// the master may change between the arrival and the moment at which the missing one's link ends.
 package struct GatewayRoster: Sendable {
     package struct Entry: Equatable, Codable, Sendable {
         package let instance: String
@@ -11,6 +12,10 @@ package struct GatewayRoster: Sendable {
         package let keyID: String
         /// Whether it has stopped in order, and has left the cluster without a gateway.
         package var wasLast: Bool = false
+        /// Arrivals are numbered in their order. It is nil once the gateway has succeeded another.
+        fileprivate var arrival: Int?
+        /// The latest arrival when the gateway was last heard.
+        fileprivate var heardAfterArrival: Int = 0
 
         package init(instance: String, name: String, address: String, keyID: String) {
             self.instance = instance
@@ -37,8 +42,6 @@ package struct GatewayRoster: Sendable {
     private struct Presence {
         /// It is nil if only a former master has heard the gateway.
         var heardAtMs: Int?
-        /// It is set while the gateway is new, and has succeeded no other.
-        var arrivedAtMs: Int?
         var isMissing: Bool = false
     }
 
@@ -63,14 +66,15 @@ package struct GatewayRoster: Sendable {
     package mutating func update(_ sightings: [Sighting], stopped: Set<String>, patienceMs: Int, nowMs: Int) -> [Event]
     {
         let running: [Sighting] = sightings.filter { !stopped.contains($0.entry.instance) }
-        var events: [Event] = running.compactMap { record($0, nowMs: nowMs) }
+        var events: [Event] = running.compactMap { recordHearing($0) }
+        for sighting in running { recordArrival(sighting) }
         let linked: Set<String> = Set(running.map(\.entry.instance))
         for entry in entries where !linked.contains(entry.instance) {
             let presence: Presence = presences[entry.instance] ?? Presence()
             if stopped.contains(entry.instance), !entry.wasLast {
                 events.append(.stopped(entry))
                 recordStop(of: entry, isLast: linked.isEmpty)
-            } else if entry.wasLast ? !linked.isEmpty : takeSuccessor(of: entry, among: running) {
+            } else if entry.wasLast ? !linked.isEmpty : takeSuccessor(of: entry) {
                 if presence.isMissing { events.append(.returned(entry)) }
                 remove { $0.instance == entry.instance }
             } else if !entry.wasLast, !presence.isMissing, nowMs - (presence.heardAtMs ?? beganAtMs) >= patienceMs {
@@ -95,17 +99,29 @@ package struct GatewayRoster: Sendable {
         entries.removeAll(where: matches)
     }
 
-    private mutating func record(_ sighting: Sighting, nowMs: Int) -> Event? {
+    private var latestArrival: Int { entries.map(\.heardAfterArrival).max() ?? 0 }
+
+    private mutating func recordHearing(_ sighting: Sighting) -> Event? {
         let instance: String = sighting.entry.instance
-        if !entries.contains(where: { $0.instance == instance }) {
-            guard entries.count < Self.entriesMax else { return nil }
-            entries.append(sighting.entry)
-            presences[instance] = Presence(arrivedAtMs: nowMs)
-        }
-        let wasMissing: Bool = presences[instance]?.isMissing == true
-        presences[instance, default: Presence()].heardAtMs = sighting.heardAtMs
-        presences[instance]?.isMissing = false
-        return wasMissing ? .returned(sighting.entry) : nil
+        guard let index = entries.firstIndex(where: { $0.instance == instance }) else { return nil }
+        let presence: Presence = presences[instance] ?? Presence()
+        // A dead gateway's link lasts for some seconds, also on a new master.
+        let lastHeardAtMs: Int = presence.heardAtMs ?? beganAtMs
+        guard sighting.heardAtMs > lastHeardAtMs else { return nil }
+        entries[index].heardAfterArrival = latestArrival
+        presences[instance] = Presence(heardAtMs: sighting.heardAtMs)
+        return presence.isMissing ? .returned(entries[index]) : nil
+    }
+
+    private mutating func recordArrival(_ sighting: Sighting) {
+        var entry: Entry = sighting.entry
+        let isListed: Bool = entries.contains { $0.instance == entry.instance }
+        // The former master may have seen an earlier link end, and may have replaced its gateway.
+        guard !isListed, sighting.heardAtMs >= beganAtMs, entries.count < Self.entriesMax else { return }
+        entry.heardAfterArrival = latestArrival + 1
+        entry.arrival = entry.heardAfterArrival
+        entries.append(entry)
+        presences[entry.instance] = Presence(heardAtMs: sighting.heardAtMs)
     }
 
     private mutating func recordStop(of entry: Entry, isLast: Bool) {
@@ -116,15 +132,12 @@ package struct GatewayRoster: Sendable {
         entries.append(last)
     }
 
-    private mutating func takeSuccessor(of entry: Entry, among running: [Sighting]) -> Bool {
-        let heardAtMs: Int = presences[entry.instance]?.heardAtMs ?? .min
-        let newer: [Entry] = running.map(\.entry).filter {
-            presences[$0.instance]?.arrivedAtMs.map { $0 >= heardAtMs } == true
-        }
+    private mutating func takeSuccessor(of entry: Entry) -> Bool {
+        let newer: [Entry] = entries.filter { $0.arrival.map { $0 > entry.heardAfterArrival } == true }
         let successor: Entry? =
             newer.first(where: entry.hasMachine) ?? newer.first { !$0.keyID.isEmpty && $0.keyID == entry.keyID }
-        guard let successor else { return false }
-        presences[successor.instance]?.arrivedAtMs = nil
+        guard let index = successor.flatMap(entries.firstIndex) else { return false }
+        entries[index].arrival = nil
         return true
     }
 }

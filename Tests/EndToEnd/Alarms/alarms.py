@@ -55,6 +55,22 @@ def told(receiver: Webhook, event: str, kind: str) -> list[str]:
     return [details["speaker"] for details in receiver.events(event) if details["kind"] == kind]
 
 
+def replace_gateway(nodes: Cluster, gateway: Node) -> Node:
+    """The link of a suspended gateway outlasts the arrival of its successor, so the next master has to pair them."""
+    def expected() -> set[str]:
+        return set(re.findall(r'instance\W+([\w-]+)', (nodes.master().data / "cluster.config").read_text()))
+
+    before = wait("the gateway is expected", expected)
+    assert gateway.process is not None
+    gateway.process.send_signal(signal.SIGSTOP)
+    successor = nodes.add_gateway(BINARY)
+    wait("the successor is expected", lambda: expected() - before)
+    command(nodes, "switchover", "--yes")
+    gateway.stop(signal.SIGKILL)
+    wait("the first gateway is no longer expected", lambda: not expected() & before)
+    return successor
+
+
 def check_lost_gateway(nodes: Cluster, receiver: Webhook, gateway: Node) -> None:
     """The first attempts fail, and the recovery comes from another master."""
     receiver.is_failing, receiver.refused_count = True, 0
@@ -109,6 +125,7 @@ def main() -> None:
         wait("the gateway serves", lambda: gateway.run_by_driver("SELECT 1"))
         mail.messages.clear()
         check_recipes(nodes, receiver, mail)
+        gateway = replace_gateway(nodes, gateway)
         for check in (check_lost_gateway, check_lost_majority, check_dismissal):
             check(nodes, receiver, gateway)
         require(any("Subject: ddbnode alarm: no-master" in message for message in mail.messages), "the outage has sent no mail")
