@@ -111,7 +111,10 @@ extension ClusterTier {
                 for (first, reader, _) in Self.cases where first != Self.insert {
                     try session(cluster.slave(1), first).refused(1105, reader)
                 }
-                try session(cluster.slave(1), Self.insert).refused(1105, "SELECT get_changed()")
+                let writer = try session(cluster.slave(1), Self.insert)
+                // A slave that lacks the session's write would send the read to the master, which has the count.
+                try cluster.waitForSlaves()
+                try writer.refused(1105, "SELECT get_changed()")
                 #expect(try session(cluster.slave(1), Self.query).run("CALL own()") == ["1"])
                 try session(cluster.slave(1), Self.query).run(
                     "CREATE PROCEDURE later() BEGIN CALL report_found(); DO FOUND_ROWS(); END"
