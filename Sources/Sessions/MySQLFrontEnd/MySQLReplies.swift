@@ -261,6 +261,7 @@ final class MySQLReplies: ReplySink {
         _ = beginReply()
         send([0xfb] + name)
         awaitsLocalFile = true
+        session?.resumeReadingForRunningRequest()
     }
 
     func progress(_ report: [UInt8]) {

@@ -334,6 +334,12 @@ package final class ClientSession: IterationEndWork {
         if isReadingPaused { client?.pauseReading() } else { client?.resumeReading() }
     }
 
+    /// A large request pauses reading while it is queued. Once it runs, it may need more input: a local file, the
+    /// permit for its DDL, or a kill.
+    package func resumeReadingForRunningRequest() {
+        if isReadingPaused, !pipeline.isFull { readRequests() }
+    }
+
     /// Begins the next request when the previous one is answered and the client reads its replies.
     private func beginNextRequests() {
         while unansweredRequestCount == 0, client != nil, !scope.endsAfterReply, !scope.replies.isClientGone,
@@ -346,6 +352,7 @@ package final class ClientSession: IterationEndWork {
             unansweredRequestCount = 1
             perform(request)
         }
+        if isReadingPaused, forwarded != nil { resumeReadingForRunningRequest() }
         if isIdle, inputHasEnded { client?.closeWhenSent() }
         if isIdle, environment.conditions.isStopping { closeForStop() }
     }
