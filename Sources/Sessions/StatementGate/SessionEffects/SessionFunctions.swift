@@ -12,6 +12,10 @@ package struct SessionFunctions {
     private static let wordsAfterTable: Set<String> = selectListEnds.union([
         "join", "inner", "cross", "left", "right", "natural", "straight_join", "on", "using",
     ])
+    private static let processListColumns: Set<String> = [
+        "id", "user", "host", "db", "command", "time", "state", "info", "time_ms", "stage", "max_stage", "progress",
+        "memory_used", "max_memory_used", "examined_rows", "query_id", "info_binary", "tid",
+    ]
     private static let aliasBytesMax = 255
 
     package var sessionID: UInt32?
@@ -78,6 +82,7 @@ package struct SessionFunctions {
         edits += editable.dropFirst(tokens.firstStatement.count).flatMap { functions.edits(at: $0, tokens) }
         guard !edits.isEmpty else { return nil }
         edits += Self.aliases(sql, tokens, changedOffsets: edits.map(\.range.lowerBound))
+        if processList != nil { edits += Self.processListAliases(tokens) }
         var result = sql
         for (_, edit) in edits.enumerated().sorted(by: { ($0.1.range.lowerBound, $0.0) > ($1.1.range.lowerBound, $1.0) }
         ) {
@@ -156,9 +161,7 @@ package struct SessionFunctions {
             """
     }
 
-    /// The server names a result column after its expression, so a changed expression gets its original text as an
-    /// alias.
-    private static func aliases(_ sql: [UInt8], _ tokens: TokenBuffer, changedOffsets: [Int]) -> [Edit] {
+    private static func selectItems(_ tokens: TokenBuffer) -> [Range<Int>] {
         guard tokens.word(0) == "select" else { return [] }
         var first = 1
         while ["all", "distinct", "high_priority", "straight_join"].contains(tokens.word(first))
@@ -170,7 +173,27 @@ package struct SessionFunctions {
         let end =
             clauses.first { selectListEnds.contains(tokens.word($0)) || tokens.isCharacter($0, ";") }
             ?? tokens.indices.count
-        return tokens.splitAtCommas(in: first..<end).compactMap { item in
+        return tokens.splitAtCommas(in: first..<end)
+    }
+
+    /// The server names a table's column as the query spells it, but that of a derived table as the definition does.
+    private static func processListAliases(_ tokens: TokenBuffer) -> [Edit] {
+        selectItems(tokens).compactMap { item in
+            guard let last = item.last, processListColumns.contains(tokens.name(last)) else { return nil }
+            let isColumn: Bool = item.enumerated().allSatisfy { place, index in
+                place.isMultiple(of: 2) ? tokens.elements[index].isName : tokens.isCharacter(index, ".")
+            }
+            guard isColumn else { return nil }
+            let column: TokenBuffer.BufferedToken = tokens.elements[last]
+            let alias: String = Quoting.identifier(String(decoding: column.content, as: UTF8.self))
+            return Edit(column.endOffset..<column.endOffset, " AS \(alias)".utf8)
+        }
+    }
+
+    /// The server names a result column after its expression, so a changed expression gets its original text as an
+    /// alias.
+    private static func aliases(_ sql: [UInt8], _ tokens: TokenBuffer, changedOffsets: [Int]) -> [Edit] {
+        selectItems(tokens).compactMap { item in
             let last = item.upperBound - 1
             let range = tokens.elements[item.lowerBound - 1].endOffset..<tokens.elements[item.upperBound - 1].endOffset
             // Any other last token could be an alias already.

@@ -89,8 +89,15 @@ import Testing
                 "INSERT INTO t VALUES (CAST(3 AS SIGNED),  CAST(0 AS SIGNED))"
             ),
             ("DO IS_USED_LOCK(?)", "DO (CASE IFNULL(IS_USED_LOCK(?),0) WHEN 0 THEN NULL WHEN 2 THEN 7 ELSE 1 END)"),
-            ("SELECT id FROM information_schema.`PROCESSLIST` WHERE 1", "SELECT id FROM (P) PROCESSLIST WHERE 1"),
-            ("SELECT p.id FROM INFORMATION_SCHEMA.processlist p", "SELECT p.id FROM (P) p"),
+            (
+                "SELECT id FROM information_schema.`PROCESSLIST` WHERE 1",
+                "SELECT id AS `id` FROM (P) PROCESSLIST WHERE 1"
+            ),
+            ("SELECT p.id FROM INFORMATION_SCHEMA.processlist p", "SELECT p.id AS `id` FROM (P) p"),
+            (
+                "SELECT `User`, db state, 1 + p.time, p.*, info AS id, NULL FROM information_schema.processlist p",
+                "SELECT `User` AS `User`, db state, 1 + p.time, p.*, info AS id, NULL FROM (P) p"
+            ),
             ("SELECT 'CONNECTION_ID()', d.connection_id()", nil), ("CREATE VIEW v AS SELECT CONNECTION_ID()", nil),
             ("KILL CONNECTION_ID()", nil),
             ("SELECT 1 FROM information_schema.innodb_trx WHERE trx_mysql_thread_id = CONNECTION_ID()", nil),
