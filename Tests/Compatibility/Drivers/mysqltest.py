@@ -28,6 +28,8 @@ SECONDS = 20
 NOT_SUPPORTED = 62
 FAILURES = ("different", "slaves stopped or differ", "cannot be cleared")
 REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|NOT-REPEATABLE)\b")
+# A server takes a table's statistics when a connection opens it, which a node's comparison of definitions does at any moment after DDL.
+PLAN = re.compile(r"(?im)^\s*(explain|analyze(?!\s+(table|no_write_to_binlog|local)\b))\b")
 # A node adds this to its answer to some SET GLOBAL statements.
 NODE_NOTICE = re.compile(r"(?m)^info: The change of .* affects only the master's own database.*\n")
 # Files that restart or debug the server, read its binlog's files, or change its accounts or system tables by hand, would need one each.
@@ -162,8 +164,8 @@ def differences(straight, through, folder):
     found = subprocess.run(["diff", "--text", folder / "straight", folder / "through"], capture_output=True, text=True, errors="replace").stdout
     for part in re.split(r"^(?=\d)", found, flags=re.M)[1:]:
         at = int(re.match(r"\d+", part)[0])
-        ends = [number for number in range(max(0, at - 200), at) if lines[number].endswith((";", "//", "|", "$$"))]
-        begin = ends[-2] + 1 if len(ends) > 1 else 0
+        ends = (number for number in reversed(range(at)) if lines[number].endswith((";", "//", "|", "$$")))
+        begin = next(itertools.islice(ends, 1, None), -1) + 1
         yield "\n".join(lines[begin:at]), part
 
 
@@ -183,6 +185,8 @@ def reason(file, statement, part, known):
         # Such as signs beyond ASCII outside quotes, or more statements behind a change of sql_mode. Anything else is a statement that the node should know.
         if "ASCII" in part or "it changes sql_mode" in part:
             return "UNKNOWN-STATEMENT", True
+    if PLAN.search(statement) and "ERROR" not in part:
+        return "a plan depends on the moment at which its tables were opened", False
     statement = statement.lower()
     for name, text, why in known:
         text = text.lower()

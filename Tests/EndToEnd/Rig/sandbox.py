@@ -30,6 +30,8 @@ def check_file_operations(rig: Rig) -> None:
     slave = next(service for service in rig.services if service is not rig.master())
     printed = slave.machine.run("mariadb-upgrade", f"--socket={slave.directory}/mariadb.sock", "-uroot", "--skip-write-binlog", "--force")
     require("rror" not in printed.replace("_errors", "").replace("errors_", ""), printed[-1500:])
+    # One of MariaDB's test files lists all views.
+    rig.sql("DROP VIEW sandbox.w", "app")
 
 
 def check_limits(rig: Rig) -> None:
