@@ -58,7 +58,8 @@ def add_node(rig: Rig, machine: Machine) -> None:
     require_repeatable(machine, "join", "none", "--gateway", "--if-needed")
     require_repeatable(machine, "gateway", "take-over", "--if-needed")
     expect("All is well", machine, "ddbnode status")
-    require("masterListen" not in machine.attempt("ddbnode", "doctor")[1], "doctor advises the gateway's port for the node")
+    findings = machine.attempt("ddbnode", "doctor")[1]
+    require("masterListen" not in findings, f"doctor advises the gateway's port for the node: {findings}")
     configuration = machine.path("/etc/ddbnode-node/node.json")
     text = configuration.read_text()
     configuration.write_text(re.sub(r'("masterListen": *)"off"', r'\1"0.0.0.0:3306"', text))

@@ -143,7 +143,7 @@ class Rig(Cluster):
             machine.remove_programs()
             if machine.container:
                 machine.attempt("systemctl", "kill", "--signal=KILL", "ddbnode")
-                machine.shell("systemctl disable --now ddbnode; rm -rf /var/lib/ddbnode /srv/ddbnode/* /etc/ddbnode "
+                machine.shell("systemctl disable --now ddbnode; rm -rf /var/lib/ddbnode* /srv/ddbnode/* /etc/ddbnode* "
                               "/etc/systemd/system/ddbnode.service.d /run/systemd/system/ddbnode.service.d; systemctl daemon-reload")
         for share in [] if keeping_backups else self.shares.values():
             output("find", share, "-mindepth", "1", "-delete")
