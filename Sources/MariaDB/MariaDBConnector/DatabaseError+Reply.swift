@@ -30,6 +30,7 @@ extension PoolError {
                 for other accounts; \(advice)
                 """
             )
+        case .interrupted: return DatabaseError.interrupted.reply
         case .closed: return ReplyError(.shuttingDown, "this node is stopping; connect to another one")
         }
     }

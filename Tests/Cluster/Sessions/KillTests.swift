@@ -104,8 +104,8 @@ extension ClusterTier {
                 let killer = try Driver(master)
                 nonisolated(unsafe) let victim = try Driver(master)
                 let id = victim.threadID
-                try Driver(master).run("DELETE FROM d.t WHERE v = 0")
-                try waitUntil("a driver's connection is free") { try master.status("pool.in_use") == "0" }
+                try victim.run("DELETE FROM d.t WHERE v = 0")
+                try waitUntil("its connection is idle") { try master.status("pool.in_use") == "0" }
                 try master.holdDatabase()
                 defer { master.signalDatabase(SIGCONT) }
                 let text = String(repeating: "x", count: 4 << 20)
@@ -117,6 +117,31 @@ extension ClusterTier {
                 master.signalDatabase(SIGCONT)
                 _ = try insert.value(within: 20)
                 #expect(try victim.run("SELECT v, SLEEP(0.5) FROM d.t") == ["1|0"])
+            }
+        }
+
+        @Test func `a statement that is killed while it waits for a connection is not told to try again`() throws {
+            try Cluster.run(slaves: 1, master: ["pool": #"{"connectionsMax": 1}"#]) { cluster in
+                let master = cluster.master
+                let holder = try Driver(master)
+                try holder.run("CREATE DATABASE d")
+                try holder.run("CREATE TABLE d.t (v INT PRIMARY KEY)")
+                let killer = try Driver(master)
+                try Machines.run { machines in
+                    let port = Ports.next()
+                    try machines.startGateway(port: port, through: master)
+                    for socket in [master.driverSocket, cluster.slave(1).driverSocket, nil] {
+                        nonisolated(unsafe) let victim = try Driver(socket: socket, port: port)
+                        try holder.run("BEGIN")
+                        try holder.run("INSERT INTO d.t VALUES (1)")
+                        let insert = Background { try victim.refused(1317, "INSERT INTO d.t VALUES (2)") }
+                        try waitUntil("it waits") { try master.status("pool.waiting") == "1" }
+                        try killer.run("KILL QUERY \(victim.threadID)")
+                        _ = try insert.value(within: 5)
+                        try holder.run("ROLLBACK")
+                        #expect(try victim.run("SELECT COUNT(*) FROM d.t") == ["0"])
+                    }
+                }
             }
         }
 

@@ -149,6 +149,13 @@ package final class ConnectionPool: ConnectionLender {
         if hasBlockedWaiters { openForWaiters() }
     }
 
+    /// Ends the wait of a statement that was killed.
+    package func interrupt(_ ticket: PoolTicket) {
+        let waiter: PoolWaiter? = queue.waiters.first { $0.ticket == ticket }
+        cancel(ticket)
+        waiter?.done(.failure(.interrupted))
+    }
+
     /// Resets a connection to the state of a newly opened one, while its session continues to hold it.
     package func resetSession(
         _ connection: MariaDBConnection,

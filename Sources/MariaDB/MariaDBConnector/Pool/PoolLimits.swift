@@ -8,6 +8,8 @@ package enum PoolError: Error, Sendable {
     case exhausted(connectionsMax: Int)
     /// The account has used up its share. The remaining connections are reserved for other accounts.
     case accountFull(connections: Int, of: Int)
+    /// A KILL has ended the wait.
+    case interrupted
     case closed
 }
 

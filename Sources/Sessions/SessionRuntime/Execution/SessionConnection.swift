@@ -430,7 +430,7 @@ final class SessionConnection {
             return true
         }
         guard let poolWait else { return false }
-        poolWait.pool.failWaitingRequest(poolWait.ticket)
+        poolWait.pool.interrupt(poolWait.ticket)
         return true
     }
 

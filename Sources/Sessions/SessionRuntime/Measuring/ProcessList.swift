@@ -3,6 +3,7 @@ import ClusterModel
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
+import StatementGate
 
 /// Builds the process list that drivers see. It has one row for each client session of the cluster, under the session's
 /// ID.
@@ -27,13 +28,7 @@ enum ProcessList {
     private static let statementBytesMax = 400_000
     private static let databaseTimeoutMs = 500
 
-    /// The fields of a row, with their types in `information_schema.PROCESSLIST`.
-    private static let columns: [(name: String, type: String)] = [
-        ("ID", "BIGINT"), ("USER", "VARCHAR(128)"), ("HOST", "VARCHAR(255)"), ("DB", "VARCHAR(64)"),
-        ("COMMAND", "VARCHAR(16)"), ("TIME", "INT"), ("STATE", "VARCHAR(64)"), ("INFO", "LONGTEXT"),
-        ("TIME_MS", "DECIMAL(22,3)"), ("STAGE", "TINYINT"), ("MAX_STAGE", "TINYINT"), ("PROGRESS", "DECIMAL(7,3)"),
-        ("MEMORY_USED", "BIGINT"), ("MAX_MEMORY_USED", "BIGINT"), ("EXAMINED_ROWS", "BIGINT"), ("QUERY_ID", "BIGINT"),
-    ]
+    private static let columns: [(name: String, type: String)] = ProcessListColumns.stored
 
     /// A row with `columns`. Between nodes, a further field is set if the session is forwarded.
     private struct Process {
@@ -176,8 +171,9 @@ enum ProcessList {
                 ? " CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci" : ""
             return "`\(column.name)` \(column.type)\(charset) PATH '$[\(index)]'"
         }
+        let computed: [String] = ProcessListColumns.computed.map { "\($0.expression) AS \($0.name)" }
         return """
-            (SELECT j.*, CAST(j.INFO AS BINARY) AS INFO_BINARY, 0 AS TID FROM \
+            (SELECT j.*, \(computed.joined(separator: ", ")) FROM \
             JSON_TABLE(\(SQLText.hexLiteral(Array(json.utf8))), '$[*]' \
             COLUMNS(\(definitions.joined(separator: ", ")))) AS j)
             """

@@ -12,10 +12,6 @@ package struct SessionFunctions {
     private static let wordsAfterTable: Set<String> = selectListEnds.union([
         "join", "inner", "cross", "left", "right", "natural", "straight_join", "on", "using",
     ])
-    private static let processListColumns: Set<String> = [
-        "id", "user", "host", "db", "command", "time", "state", "info", "time_ms", "stage", "max_stage", "progress",
-        "memory_used", "max_memory_used", "examined_rows", "query_id", "info_binary", "tid",
-    ]
     private static let aliasBytesMax = 255
 
     package var sessionID: UInt32?
@@ -179,7 +175,9 @@ package struct SessionFunctions {
     /// The server names a table's column as the query spells it, but that of a derived table as the definition does.
     private static func processListAliases(_ tokens: TokenBuffer) -> [Edit] {
         selectItems(tokens).compactMap { item in
-            guard let last = item.last, processListColumns.contains(tokens.name(last)) else { return nil }
+            guard let last = item.last, ProcessListColumns.lowercaseNames.contains(tokens.name(last)) else {
+                return nil
+            }
             let isColumn: Bool = item.enumerated().allSatisfy { place, index in
                 place.isMultiple(of: 2) ? tokens.elements[index].isName : tokens.isCharacter(index, ".")
             }
