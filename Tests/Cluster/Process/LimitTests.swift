@@ -108,7 +108,8 @@ extension LongTier {
                 let piece = [UInt8](repeating: 0x78, count: 1_300_000)
                 let clients = try (0..<200).map { number in
                     let client = try node.connect(timeout: 20)
-                    if number % 2 == 0 { try client.send(".sql 4000000\n") }
+                    // A close ends a line, which is then classified. A debug build needs seconds for so long a word.
+                    try client.send(number % 2 == 0 ? ".sql 4000000\n" : "DO '")
                     for _ in 0..<3 { try client.send(piece) }
                     return client
                 }
