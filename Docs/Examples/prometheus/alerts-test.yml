@@ -17,14 +17,20 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode-payment-gateway, severity: critical}
-            exp_annotations: {summary: "No node of this cluster accepts writes."}
+            exp_annotations:
+              summary: "No node of this cluster accepts writes."
+              description: "See Troubleshooting.md#the-master-is-gone."
       - alertname: DdbnodeGatewayDown
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode-gateway, instance: never-seen, severity: critical}
-            exp_annotations: {summary: "The gateway does not answer Prometheus."}
+            exp_annotations:
+              summary: "The gateway does not answer Prometheus."
+              description: "Run ddbnode status on the gateway's machine, which names the cause."
           - exp_labels: {job: ddbnode-apps, instance: a, severity: critical}
-            exp_annotations: {summary: "The gateway does not answer Prometheus."}
+            exp_annotations:
+              summary: "The gateway does not answer Prometheus."
+              description: "Run ddbnode status on the gateway's machine, which names the cause."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_gateway_ready{job="ddbnode-gateway",instance="a"}', values: 1+0x120 0+0x60}
@@ -34,7 +40,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode-gateway, instance: a, severity: critical}
-            exp_annotations: {summary: "The gateway has no master; its /health gives the reason."}
+            exp_annotations:
+              summary: "The gateway has no master; its /health gives the reason."
+              description: "Run ddbnode status on the gateway's machine, which names the cause."
   - interval: 5s
     input_series:
       - {series: 'up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -44,7 +52,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node does not answer Prometheus."}
+            exp_annotations:
+              summary: "The node does not answer Prometheus."
+              description: "See Troubleshooting.md#a-slave-is-unreachable."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_writable{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -55,7 +65,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "No node of this cluster accepts writes."}
+            exp_annotations:
+              summary: "No node of this cluster accepts writes."
+              description: "See Troubleshooting.md#the-master-is-gone."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_failures_tolerated{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -66,7 +78,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: warning}
-            exp_annotations: {summary: "One more node failure stops writes."}
+            exp_annotations:
+              summary: "One more node failure stops writes."
+              description: "See Troubleshooting.md#a-slave-is-unreachable."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_member_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -76,7 +90,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The master cannot reach this member."}
+            exp_annotations:
+              summary: "The master cannot reach this member."
+              description: "See Troubleshooting.md#a-slave-is-unreachable."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_last_failover_timestamp_seconds{job="ddbnode",instance="a"}', values: 0+0x120 880+0x60}
@@ -86,7 +102,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "This node replaced a failed master; /history shows the cause."}
+            exp_annotations:
+              summary: "This node replaced a failed master; /history shows the cause."
+              description: "See Troubleshooting.md#an-old-master-rejoins."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_database_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -96,7 +114,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node's database is down, hangs, or has a full disk."}
+            exp_annotations:
+              summary: "The node's database is down, hangs, or has a full disk."
+              description: "See Troubleshooting.md#the-database-does-not-start and #a-disk-is-full."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_database_crashes_total{job="ddbnode",instance="a"}', values: 0+0x120 1+1x60}
@@ -106,7 +126,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node's database crashed; see mariadb.log in its data directory."}
+            exp_annotations:
+              summary: "The node's database crashed; see mariadb.log in its data directory."
+              description: "See Troubleshooting.md#the-database-does-not-start and #a-disk-is-full."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_replication_lag_seconds{job="ddbnode",instance="a"}', values: 9+0x120 11+0x60}
@@ -116,7 +138,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The slave is more than 10 s behind its master."}
+            exp_annotations:
+              summary: "The slave is more than 10 s behind its master."
+              description: "See Troubleshooting.md#a-slave-falls-behind."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_serving{job="ddbnode",instance="a"}', values: 1+0x181}
@@ -130,7 +154,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The slave serves reads but has not caught up since it started, so its lag is unknown."}
+            exp_annotations:
+              summary: "The slave serves reads but has not caught up since it started, so its lag is unknown."
+              description: "See Troubleshooting.md#a-slave-falls-behind."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_serving{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -152,7 +178,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: critical}
-            exp_annotations: {summary: "The slave's database cannot apply a transaction; applier in .status shows the error."}
+            exp_annotations:
+              summary: "The slave's database cannot apply a transaction; applier in .status shows the error."
+              description: "See Troubleshooting.md#apply-failed."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_data_differs{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -162,7 +190,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "A comparison found nodes that differ; health in .status names the objects."}
+            exp_annotations:
+              summary: "A comparison found nodes that differ; health in .status names the objects."
+              description: "See Troubleshooting.md#nodes-differ."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_verify_incomplete{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -172,7 +202,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: warning}
-            exp_annotations: {summary: "The last verification could not compare every table on every node."}
+            exp_annotations:
+              summary: "The last verification could not compare every table on every node."
+              description: "Run ddbnode verify, which names what it cannot compare."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_verify_overdue{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -182,7 +214,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: warning}
-            exp_annotations: {summary: "The scheduled verification has not finished in time."}
+            exp_annotations:
+              summary: "The scheduled verification has not finished in time."
+              description: "If the schedule is too slow for the data, raise verify.loadPercent."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_writes_cut_off{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -192,7 +226,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "Acknowledged writes were cut off; recover them, then run ddbnode acknowledge."}
+            exp_annotations:
+              summary: "Acknowledged writes were cut off; recover them, then run ddbnode acknowledge."
+              description: "See Troubleshooting.md#acknowledged-writes-were-cut-off."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_snapshot_in_progress{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -202,7 +238,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: info}
-            exp_annotations: {summary: "The node is being rebuilt from a snapshot."}
+            exp_annotations:
+              summary: "The node is being rebuilt from a snapshot."
+              description: "Investigate if this repeats. See Troubleshooting.md#rebuilding-a-slave."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_failover_paused{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -223,7 +261,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The slave's journal is nearly full; at the limit the slave stops receiving."}
+            exp_annotations:
+              summary: "The slave's journal is nearly full; at the limit the slave stops receiving."
+              description: "See Troubleshooting.md#a-slave-falls-behind."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_sessions{job="ddbnode",instance="a"}', values: 89+0x120 91+0x60}
@@ -234,7 +274,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The number of clients is close to limits.connectionsMax."}
+            exp_annotations:
+              summary: "The number of clients is close to limits.connectionsMax."
+              description: "See Troubleshooting.md#clients-are-refused."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_pool_waiting{job="ddbnode",instance="a"}', values: 0+0x120 3+0x60}
@@ -244,7 +286,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "Statements wait for database connections; .sessions shows which sessions hold them."}
+            exp_annotations:
+              summary: "Statements wait for database connections; .sessions shows which sessions hold them."
+              description: "See Troubleshooting.md#clients-are-refused."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_blocking_seconds{job="ddbnode",instance="a"}', values: 0+0x120 5+5x60}
@@ -264,7 +308,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node's TLS certificate expires within 30 days."}
+            exp_annotations:
+              summary: "The node's TLS certificate expires within 30 days."
+              description: "Renew it and reload. See Security.md#tls-for-clients."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_event_command_failures_total{job="ddbnode",instance="a"}', values: 0+0x120 1+1x60}
@@ -294,7 +340,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The disk of the node's data directory is nearly full."}
+            exp_annotations:
+              summary: "The disk of the node's data directory is nearly full."
+              description: "See Troubleshooting.md#a-disk-is-full."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_backup_last_restorable_time_seconds{job="ddbnode",instance="a"}', values: 0+5x120 600+0x200}
@@ -304,7 +352,9 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The last minutes cannot be restored from the backup repository."}
+            exp_annotations:
+              summary: "The last minutes cannot be restored from the backup repository."
+              description: "Correct the cause that ddbnode status names, then run ddbnode backup verify."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_backup_chain_broken{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -314,7 +364,9 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The archive has a gap, and waits for a new base backup."}
+            exp_annotations:
+              summary: "The archive has a gap, and waits for a new base backup."
+              description: "Correct the cause that ddbnode status names, then run ddbnode backup verify."
   - interval: 5s
     input_series:
       - {series: 'ddbnode_backup_drill_overdue{job="ddbnode",instance="a"}', values: 0+0x120 1+0x200}
@@ -324,4 +376,6 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "A restore drill has failed or is overdue."}
+            exp_annotations:
+              summary: "A restore drill has failed or is overdue."
+              description: "Correct the cause that ddbnode status names, then run ddbnode backup verify."
