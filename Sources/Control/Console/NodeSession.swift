@@ -96,9 +96,11 @@ struct NodeSession {
         }
     }
 
-    /// Frames a request. A statement that contains line breaks is prefixed with `.sql` and its length.
+    /// A statement is always sent with its length. The node runs a last line without its line feed, which would be a
+    /// truncated statement if the console ended while it sent that line.
     static func framedBytes(of request: [UInt8]) -> [UInt8] {
-        guard request.contains(where: { $0 == 0x0A || $0 == 0x0D }) else { return request + [0x0A] }
+        let isCommand: Bool = request.first == UInt8(ascii: ".") && !request.contains { $0 == 0x0A || $0 == 0x0D }
+        if isCommand { return request + [0x0A] }
         return Array(".sql \(request.count)\n".utf8) + request + [0x0A]
     }
 

@@ -3,7 +3,7 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// A server on a free port of this machine that speaks canned replies: for each request line the one that `replies`
+/// A server on a free port of this machine that speaks canned replies: for each request the one that `replies`
 /// gives; it closes where that is nil.
 final class CannedNode: Sendable {
     let address: NodeAddress
@@ -40,19 +40,22 @@ final class CannedNode: Sendable {
     /// No connection is taken any more.
     func stop() { shutdown(listener, Int32(SHUT_RDWR)) }
 
-    /// The requests so far; a `.sql` body counts as lines.
+    /// The requests so far, without their `.sql` lines.
     var requests: [String] { seen.withLock { $0 } }
 
     private func serve(_ client: Int32, _ replies: (String) -> String?) {
         var line: [UInt8] = []
+        var bodyBytes = 0
         var byte: UInt8 = 0
         while read(client, &byte, 1) == 1 {
-            guard byte == 0x0A else {
+            guard byte == 0x0A, line.count >= bodyBytes else {
                 line.append(byte)
                 continue
             }
             let request = String(decoding: line, as: UTF8.self)
             line = []
+            bodyBytes = request.hasPrefix(".sql ") ? Int(request.dropFirst(5)) ?? 0 : 0
+            if bodyBytes > 0 { continue }
             seen.withLock { $0.append(request) }
             guard let reply = replies(request) else { return }
             _ = Array(reply.utf8).withUnsafeBytes { send(client, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }

@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import Testing
+import TextProtocol
 
 @testable import Console
 
@@ -118,10 +119,22 @@ import Testing
     }
 
     @Test func `a statement with line breaks goes with its length`() throws {
-        let node = try CannedNode { $0 == ".sql 8" || $0 == "SELECT" ? "" : "ROWS 1\n1\n\\. rows=1\n" }
+        let node = try CannedNode { _ in "ROWS 1\n1\n\\. rows=1\n" }
         defer { node.stop() }
         #expect(run(ConsoleOptions(place: .address(node.address)), input: "SELECT\n1\n;\n").code == 0)
-        #expect(node.requests == [".sql 8", "SELECT", "1"])
+        #expect(node.requests == ["SELECT\n1"])
+    }
+
+    @Test(arguments: ["DELETE FROM t WHERE id = 12", "DELETE FROM t\nWHERE id = 12"])
+    func `no part of a statement runs if the console ends while it sends it`(statement: String) {
+        let framed = NodeSession.framedBytes(of: Array(statement.utf8))
+        for count in 0...framed.count {
+            var reader = RequestReader(lineBytesMax: 1000)
+            framed[..<count].withUnsafeBytes { reader.append($0) }
+            let request = reader.next() ?? reader.finishInput()
+            let ran: [UInt8]? = if case .sql(let sql)? = request { sql } else { nil }
+            #expect(ran == (count >= framed.count - 1 ? Array(statement.utf8) : nil), "after \(count) bytes")
+        }
     }
 
     @Test func `JSON is forwarded as the node sends it`() throws {
