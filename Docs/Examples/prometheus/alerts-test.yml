@@ -250,7 +250,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: info}
-            exp_annotations: {summary: "Automatic failover is paused; run .resume to enable it."}
+            exp_annotations: {summary: "Automatic failover is paused; run ddbnode resume when the maintenance is over."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_journal_bytes{job="ddbnode",instance="a"}', values: 79+0x120 81+0x60}
