@@ -120,28 +120,25 @@ extension ClusterTier {
             }
         }
 
-        @Test func `a statement that is killed while it waits for a connection is not told to try again`() throws {
-            try Cluster.run(slaves: 1, master: ["pool": #"{"connectionsMax": 1}"#]) { cluster in
+        @Test func `a statement that is killed while its connection is being opened blames no shortage`() throws {
+            try run { cluster in
                 let master = cluster.master
-                let holder = try Driver(master)
-                try holder.run("CREATE DATABASE d")
-                try holder.run("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 let killer = try Driver(master)
-                try Machines.run { machines in
-                    let port = Ports.next()
-                    try machines.startGateway(port: port, through: master)
-                    for socket in [master.driverSocket, cluster.slave(1).driverSocket, nil] {
-                        nonisolated(unsafe) let victim = try Driver(socket: socket, port: port)
-                        try holder.run("BEGIN")
-                        try holder.run("INSERT INTO d.t VALUES (1)")
-                        let insert = Background { try victim.refused(1317, "INSERT INTO d.t VALUES (2)") }
-                        try waitUntil("it waits") { try master.status("pool.waiting") == "1" }
-                        try killer.run("KILL QUERY \(victim.threadID)")
-                        _ = try insert.value(within: 5)
-                        try holder.run("ROLLBACK")
-                        #expect(try victim.run("SELECT COUNT(*) FROM d.t") == ["0"])
-                    }
+                // The last of them finds no idle connection.
+                let victims = try (0..<4).map { _ in try Driver(master) }
+                try master.holdDatabase()
+                defer { master.signalDatabase(SIGCONT) }
+                let inserts = victims.map { driver in
+                    nonisolated(unsafe) let victim = driver
+                    return Background { try victim.refused(1317, "INSERT INTO d.t SELECT 2 + SLEEP(60)") }
                 }
+                try waitUntil("all have begun, and one waits") {
+                    try master.status("pool.in_use") == "4" && master.status("pool.waiting") != "0"
+                }
+                for victim in victims { try killer.run("KILL QUERY \(victim.threadID)") }
+                master.signalDatabase(SIGCONT)
+                for insert in inserts { _ = try insert.value(within: 20) }
+                for victim in victims { #expect(try victim.run("SELECT v FROM d.t") == ["1"]) }
             }
         }
 

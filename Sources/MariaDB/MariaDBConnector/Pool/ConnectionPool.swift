@@ -39,6 +39,7 @@ package final class ConnectionPool: ConnectionLender {
     }
     /// Whether a caller on any loop is waiting at the limit.
     package var hasSlotShortage: Bool { hasBlockedWaiters || budget.hasWaitingPools }
+    private var isDatabaseDown: Bool { target == nil || reconnectBackoff.lastError != nil }
 
     /// - Parameters:
     ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
@@ -149,8 +150,9 @@ package final class ConnectionPool: ConnectionLender {
         if hasBlockedWaiters { openForWaiters() }
     }
 
-    /// Ends the wait of a statement that was killed.
+    /// Ends the wait of a statement that was killed. The error names a shortage only if there is one.
     package func interrupt(_ ticket: PoolTicket) {
+        guard !hasBlockedWaiters, !isDatabaseDown else { return failWaitingRequest(ticket) }
         let waiter: PoolWaiter? = queue.waiters.first { $0.ticket == ticket }
         cancel(ticket)
         waiter?.done(.failure(.interrupted))
@@ -257,7 +259,7 @@ package final class ConnectionPool: ConnectionLender {
     /// Fails a waiting request with an error that names the cause of the wait.
     package func failWaitingRequest(_ ticket: PoolTicket) {
         let error =
-            target == nil || reconnectBackoff.lastError != nil
+            isDatabaseDown
             ? PoolError.databaseDown(reconnectBackoff.lastError) : .exhausted(connectionsMax: limits.connectionsMax)
         if let waiter = queue.remove(ticket) {
             loop.cancel(waiter.timer)

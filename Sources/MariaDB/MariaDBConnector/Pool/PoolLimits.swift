@@ -8,7 +8,7 @@ package enum PoolError: Error, Sendable {
     case exhausted(connectionsMax: Int)
     /// The account has used up its share. The remaining connections are reserved for other accounts.
     case accountFull(connections: Int, of: Int)
-    /// A KILL has ended the wait.
+    /// A KILL has ended the wait for a connection that was being opened.
     case interrupted
     case closed
 }
