@@ -41,7 +41,11 @@ extension ClusterTier {
                 ),
                 ("ALTER USER clerk IDENTIFIED BY 'b'", "ALTER USER clerk IDENTIFIED BY 'a'", "account clerk@%"),
                 ("CREATE DATABASE extra", "DROP DATABASE extra", "database extra"),
-                ("ALTER DATABASE d COLLATE latin2_bin", "ALTER DATABASE d COLLATE latin2_general_ci", "database d"),
+                // Another database's change at the same time must not hide this one.
+                (
+                    "CREATE DATABASE brief; DROP DATABASE brief; ALTER DATABASE d COLLATE latin2_bin",
+                    "ALTER DATABASE d COLLATE latin2_general_ci", "database d"
+                ),
                 ("ALTER SEQUENCE s INCREMENT 2", "ALTER SEQUENCE s INCREMENT 1", "table d.s"),
             ]
             try Cluster.runWithSchema(Self.schema) { cluster in

@@ -144,11 +144,12 @@ import SystemIO
     // MARK: Counters
 
     /// A statement is counted when it begins and logged when it ends, so the log gets one more check to name its
-    /// object.
+    /// object. That does not apply to databases, whose options are compared all at once in any case.
     private func recordCountedStatements() async {
         guard let rows = try? await connection.result(of: Self.countersSQL).rows else { return }
         let unnamed: [DefinitionScope] = countedKinds.map { DefinitionScope($0) }.filter { scope in
-            recentCursors.first.map { !changes.hasChanged(scope, after: $0) } ?? true
+            guard scope.kind != .databases, let cursor = recentCursors.first else { return true }
+            return !changes.hasChanged(scope, after: cursor)
         }
         changes.record(unnamed)
         var counts: [DefinitionScope.Kind: Int] = [:]
