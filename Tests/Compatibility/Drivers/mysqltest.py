@@ -30,6 +30,7 @@ FAILURES = ("different", "slaves stopped or differ", "cannot be cleared")
 REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|NOT-REPEATABLE)\b")
 # A server takes a table's statistics when a connection opens it, which a node's comparison of definitions does at any moment after DDL.
 PLAN = re.compile(r"(?im)^\s*(explain|analyze(?!\s+(table|no_write_to_binlog|local)\b))\b")
+OTHER_PLAN = "a plan depends on estimates, which vary between runs"
 # A node adds this to its answer to some SET GLOBAL statements.
 NODE_NOTICE = re.compile(r"(?m)^info: The change of .* affects only the master's own database.*\n")
 # Files that restart or debug the server, read its binlog's files, or change its accounts or system tables by hand, would need one each.
@@ -186,7 +187,7 @@ def reason(file, statement, part, known):
         if "ASCII" in part or "it changes sql_mode" in part:
             return "UNKNOWN-STATEMENT", True
     if PLAN.search(statement) and "ERROR" not in part:
-        return "a plan depends on the moment at which its tables were opened", False
+        return OTHER_PLAN, False
     statement = statement.lower()
     for name, text, why in known:
         text = text.lower()
@@ -336,6 +337,8 @@ def main():
     print(f"mysqltest through the {'gateway' if RIG_PASSWORD else 'master'}: {counts.total()} files in {time.monotonic() - began:.0f} s")
     for outcome, count in counts.most_common():
         print(f"{count:6}  {outcome}")
+    # A wrong setting of the optimizer would change the plans of many files.
+    require(counts[f"known: {OTHER_PLAN}"] <= 5 + counts.total() // 100, "too many files have other plans")
     sys.exit(1 if any(counts[outcome] for outcome in FAILURES) else 0)
 
 
