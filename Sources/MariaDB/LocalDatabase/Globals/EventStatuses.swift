@@ -70,6 +70,9 @@ package struct EventStatuses {
     ///
     /// The server reads an event's body in the stored character set, so no step changes that. The session gets its own
     /// back, also after an error.
+    ///
+    /// `last_executed` is not replicated, and a server without it starts an event at any time within the second of
+    /// `STARTS`. The former master may have done so already, so that run is marked as done.
     var restoringSQL: [String] {
         let reset: String = "SET character_set_client=own_client, collation_connection=own_collation"
         return events.compactMap { event -> String? in
@@ -80,9 +83,11 @@ package struct EventStatuses {
             return """
                 SET STATEMENT sql_log_bin=0 FOR BEGIN NOT ATOMIC DECLARE own_client VARCHAR(64) DEFAULT \
                 @@character_set_client; DECLARE own_collation VARCHAR(64) DEFAULT @@collation_connection; DECLARE EXIT \
-                HANDLER FOR SQLEXCEPTION BEGIN \(reset); RESIGNAL; END; SET \(event.characterSets); ALTER \
-                DEFINER=\(Self.account(event.definer)) EVENT \(name) \(isEnabled ? "ENABLE" : "DISABLE"); UPDATE \
-                mysql.event SET \(event.otherColumns) WHERE \(Self.condition(event.name)); \(reset); END
+                HANDLER FOR SQLEXCEPTION BEGIN \(reset); RESIGNAL; END; UPDATE mysql.event SET last_executed=starts, \
+                modified=modified WHERE \(Self.condition(event.name)) AND starts=UTC_TIMESTAMP(); SET \
+                \(event.characterSets); ALTER DEFINER=\(Self.account(event.definer)) EVENT \(name) \
+                \(isEnabled ? "ENABLE" : "DISABLE"); UPDATE mysql.event SET \(event.otherColumns) WHERE \
+                \(Self.condition(event.name)); \(reset); END
                 """
         }
     }

@@ -53,6 +53,7 @@ import Testing
                 """
                 CREATE USER limited@localhost IDENTIFIED BY 'p'; GRANT SELECT, EVENT, BINLOG ADMIN, SET USER ON *.* TO \
                 limited@localhost;
+                GRANT UPDATE (last_executed, modified) ON mysql.event TO limited@localhost;
                 SET NAMES latin2; CREATE EVENT test.e ON SCHEDULE EVERY 1 YEAR DISABLE DO DO 1; UPDATE mysql.event SET \
                 name = x'C3A4'
                 """
