@@ -109,15 +109,20 @@ extension ClusterTier {
 
         @Test func `a switchover in the second of an event's first run does not repeat that run`() throws {
             try Cluster.runWithSchema(Self.schema + ["SET GLOBAL event_scheduler = ON"]) { cluster in
-                for round in 1...3 {
-                    let master = try cluster.waitForLeader()
-                    let client = try Driver(master, database: "d")
+                // Returns at the start of a second, after at least one second in which a repeated run would show.
+                func connectToMaster() throws -> Driver {
+                    let client = try Driver(try cluster.waitForLeader(), database: "d")
                     try waitUntil("events run") { try client.run("SELECT @@event_scheduler") == ["ON"] }
                     try client.run("DO SLEEP(2 - MICROSECOND(NOW(6)) / 1e6)")
-                    try #require(try client.run("SELECT v FROM t") == ["\(round - 1)"])
+                    return client
+                }
+                var client = try connectToMaster()
+                for round in 1...2 {
                     try client.run("CREATE EVENT e\(round) ON SCHEDULE EVERY 1 DAY DO UPDATE t SET v = v + 1")
                     try waitUntil("it has run") { try client.run("SELECT v FROM t") == ["\(round)"] }
                     try client.run(".switchover")
+                    client = try connectToMaster()
+                    try #require(try client.run("SELECT v FROM t") == ["\(round)"])
                 }
             }
         }

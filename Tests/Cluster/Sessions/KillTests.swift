@@ -120,6 +120,31 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a statement that is killed at a full pool gets the released error, and does not run`() throws {
+            try Cluster.run(slaves: 1, master: ["pool": #"{"connectionsMax": 1}"#]) { cluster in
+                let master = cluster.master
+                let holder = try Driver(master)
+                try holder.run("CREATE DATABASE d")
+                try holder.run("CREATE TABLE d.t (v INT PRIMARY KEY)")
+                let killer = try Driver(master)
+                try Machines.run { machines in
+                    let port = Ports.next()
+                    try machines.startGateway(port: port, through: master)
+                    for socket in [master.driverSocket, cluster.slave(1).driverSocket, nil] {
+                        nonisolated(unsafe) let victim = try Driver(socket: socket, port: port)
+                        try holder.run("BEGIN")
+                        try holder.run("INSERT INTO d.t VALUES (1)")
+                        let insert = Background { try victim.refused(1205, "INSERT INTO d.t VALUES (2)") }
+                        try waitUntil("it waits") { try master.status("pool.waiting") == "1" }
+                        try killer.run("KILL QUERY \(victim.threadID)")
+                        _ = try insert.value(within: 5)
+                        try holder.run("ROLLBACK")
+                        #expect(try victim.run("SELECT COUNT(*) FROM d.t") == ["0"])
+                    }
+                }
+            }
+        }
+
         @Test func `a statement that is killed while its connection is being opened blames no shortage`() throws {
             try run { cluster in
                 let master = cluster.master
