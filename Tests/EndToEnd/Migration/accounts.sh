@@ -5,7 +5,7 @@ source "$(dirname "$0")/support.sh"
 
 create_source
 old <<'SQL'
-CREATE ROLE clerk; GRANT SELECT ON shop.visits TO clerk;
+CREATE ROLE clerk; GRANT SELECT ON shop.visits TO clerk; GRANT SELECT (customer) ON shop.visits TO PUBLIC;
 CREATE USER `o ne`@localhost IDENTIFIED BY 'secret' WITH MAX_USER_CONNECTIONS 7; GRANT SELECT (id) ON shop.orders TO `o ne`@localhost;
 GRANT clerk TO `o ne`@localhost; SET DEFAULT ROLE clerk FOR `o ne`@localhost;
 CREATE USER two@localhost IDENTIFIED BY 'secret', two@'127.0.0.1' IDENTIFIED BY 'other', wide@localhost, wide@'%';

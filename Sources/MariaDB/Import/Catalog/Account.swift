@@ -133,8 +133,8 @@ struct Account: Equatable, Sendable {
 
     mutating func read(from server: BlockingConnection) throws(OperationFailure) {
         grants = try server.textColumn("SHOW GRANTS FOR \(quotedName)").compactMap { Grant($0, grantee: user) }
-        // A node lets everybody record the outcome of a transaction.
-        if isPublic { grants.removeAll { $0.subject.hasPrefix("`ddbnode`.") } }
+        // A node grants some of its own tables and procedures to everybody.
+        if isPublic { grants.removeAll { $0.database == "ddbnode" } }
         login = isRole ? ["CREATE ROLE \(quotedName)"] : try server.textColumn("SHOW CREATE USER \(quotedName)")
     }
 

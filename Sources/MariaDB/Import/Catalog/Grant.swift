@@ -47,6 +47,12 @@ struct Grant: Equatable, Sendable, CustomStringConvertible {
     /// Whether it concerns all objects of the server or of a database.
     var isBroad: Bool { kind == .privileges && subject.hasSuffix(".*") }
 
+    /// The database of its object, whatever the object's kind. A role has none.
+    var database: String? {
+        let tokens: [DDLToken] = DDLToken.split(subject)
+        return zip(tokens, tokens.dropFirst()).first { $0.1.word == "." }?.0.content
+    }
+
     /// The part of a difference's name that tells an account's grants apart.
     var aspect: String {
         let name: String = DDLToken.split(subject).map {

@@ -86,6 +86,11 @@ struct CatalogTests {
         #expect(Grant(line, grantee: "other") == nil && Grant("GRANT USAGE ON *.* TO `u`@`%`", grantee: "u") == nil)
     }
 
+    @Test(arguments: ["`d`.*", "`d`.`t`", "PROCEDURE `d`.`p`", "PACKAGE BODY `d`.`e.f`", "FUNCTION d.f"])
+    func `a grant names the database of any kind of object`(subject: String) {
+        #expect(Grant("GRANT EXECUTE ON \(subject) TO PUBLIC", grantee: "PUBLIC")?.database == "d")
+    }
+
     @Test func `an account of MySQL gains no privilege`() {
         var account = Account(user: "u", host: "%", isRole: false, plugin: "mysql_native_password")
         account.login = [
