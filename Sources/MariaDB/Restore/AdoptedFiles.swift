@@ -23,7 +23,8 @@ package struct AdoptedFiles {
     private static let dumpBytesMax: Int = 1 << 30
     /// A node changes these tables when it starts.
     private static let savedTables: [String] = [
-        "global_priv", "db", "tables_priv", "columns_priv", "proxies_priv", "roles_mapping", "gtid_slave_pos",
+        "global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "proxies_priv", "roles_mapping",
+        "gtid_slave_pos",
     ]
     private static let rootLoginsSQL: String = """
         SELECT CONCAT('root@', Host) FROM mysql.global_priv \
@@ -116,7 +117,7 @@ package struct AdoptedFiles {
                 }
                 if let dump { try connection.runScript(Array("DELETE FROM \(table);\n".utf8) + dump) }
             }
-            try connection.run("DROP DATABASE IF EXISTS ddbnode")
+            try connection.run(ConnectionIDProcedure.checkRemovalSQL, "DROP DATABASE IF EXISTS ddbnode")
         }
     }
 

@@ -107,7 +107,7 @@ package struct ExportedFiles {
             "DELETE FROM mysql.tables_priv WHERE Db = 'ddbnode'",
             "DELETE FROM mysql.db WHERE Db = 'ddbnode'",
             "DELETE FROM mysql.procs_priv WHERE Db = 'ddbnode'",
-            "DELETE FROM mysql.proc WHERE db = 'sys' AND LEFT(name, 8) = 'ddbnode_'",
+            ConnectionIDProcedure.checkRemovalSQL,
             "DELETE FROM mysql.gtid_slave_pos",
             "FLUSH PRIVILEGES"
         )

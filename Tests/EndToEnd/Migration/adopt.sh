@@ -24,6 +24,7 @@ run_node() {
 stop_node() { ddbnode console "$work/node1" -e .shutdown >/dev/null; wait "${pids[1]}"; unset 'pids[1]'; }
 refuse 'stop it first' "${adopt[@]}"
 accounts='SELECT * FROM mysql.global_priv ORDER BY 1, 2; SELECT * FROM mysql.tables_priv; SHOW DATABASES; SELECT @@gtid_slave_pos, @@gtid_binlog_pos'
+accounts+='; SELECT * FROM mysql.procs_priv; SELECT db, name FROM mysql.proc ORDER BY 1, 2'
 before=$(old -e "$accounts")
 if [ ${#runner[@]} -gt 0 ]; then old -e "ALTER USER root@localhost IDENTIFIED BY 'root secret'"; fi
 stop TERM old

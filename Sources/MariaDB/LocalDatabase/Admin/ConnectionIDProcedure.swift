@@ -10,6 +10,9 @@ package struct ConnectionIDProcedure: Sendable {
     private static let name: String = "ddbnode.set_connection_id"
     /// This procedure has the node's secret, so it is in the database that dumps and comparisons of nodes leave out.
     private static let checkName: String = "sys.ddbnode_check_token"
+    /// Dropping the database `ddbnode` leaves that procedure behind.
+    package static let checkRemovalSQL: String =
+        "DELETE FROM mysql.proc WHERE db = 'sys' AND LEFT(name, 8) = 'ddbnode_'"
 
     private let secret: String
 
