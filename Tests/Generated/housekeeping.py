@@ -177,7 +177,7 @@ def kill_master(all_sessions: list[Session], master: Node, wire: Relay) -> int:
                 requests[-1].add_done_callback(partial(announce, settled))
                 require(settled.wait(PATIENCE_SECONDS), f"{session.request.text} is neither answered nor held")
             count = sum(not request.done() for request in requests)
-            early = [session.request.text for session, request in zip(all_sessions, requests, strict=True)
+            early = [(session.state, MOMENTS[session.moment], session.replies[-1]) for session, request in zip(all_sessions, requests, strict=True)
                      if request.done() and session.moment in (0, 1) and (session.request.text, session.state) not in DEFERRED]
             require(not early, f"these requests were answered before the kill: {early}")
             master.power_off()

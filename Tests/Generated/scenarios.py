@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Callable
 
 from ScriptHarness.checks import require, wait
-from ScriptHarness.cluster import Node
+from ScriptHarness.cluster import PORTS, Node
+from ScriptHarness.network import LOOPBACK, free_port
 
 from .testbed import PATIENCE_SECONDS, Testbed, connect, write_mark
 
@@ -93,6 +94,12 @@ class Operator:
         for node in (self.master, self.slave, self.other):
             require(["limits.idleMs", value] in [list(row[:2]) for row in node.run(".config get")], f"node {node.number} lacks the value")
         return f"{kind}, {self.command('config diff', codes=(0, 1))}"
+
+    def alarms(self) -> str:
+        """Nothing listens at the webhook's address."""
+        kind = self.command("alarms enable", "--force", "--webhook", f"http://{LOOPBACK.address}:{free_port(PORTS)}/")
+        require("Alarms go to" in self.program("alarms", "status", self.other.address).stdout, "the webhook is not stored")
+        return f"{kind}, {self.command('alarms test', codes=(1,))}, {self.command('alarms disable')}"
 
     def vote(self) -> str:
         def change(word: str) -> str:
@@ -198,6 +205,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode settings": subcommand("settings"),
     "ddbnode config": Operator.configure,
     "ddbnode rotate": subcommand("rotate certificates", "--yes"),
+    "ddbnode alarms": Operator.alarms,
     "ddbnode vote": Operator.vote,
     ".vote": lambda o: o.both(f".vote {o.other.number} on"),
     "ddbnode verify": subcommand("verify"),
