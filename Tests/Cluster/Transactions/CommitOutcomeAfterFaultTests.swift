@@ -25,6 +25,29 @@ extension LongTier {
             }
         }
 
+        @Test func `a transaction that ended with its database stays ended when its thread's ID is used again`() throws {
+            let failover = #"{"mode": "automatic", "databaseTimeoutMs": 2000}"#
+            try Cluster.runForOutcomes(["failover": failover]) { cluster, _ in
+                let old = cluster.master
+                let threads = "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"
+                try waitUntil("all vote") { try old.status("members") == "1=voter 2=voter 3=voter" }
+                let writers = try (0..<60).map { _ in try old.connect() }
+                for (index, writer) in writers.enumerated() {
+                    for sql in [".id t\(index)", "BEGIN", "INSERT INTO d.t (v) VALUES (\(index))"] { try writer.ok(sql) }
+                }
+                let lost = Set(try old.root(threads).split(separator: "\n"))
+                try old.holdDatabase()
+                try waitUntil("another leads") { try cluster.waitForLeader() !== old }
+                try waitUntil("it follows", within: 60) { try old.status("health").hasPrefix("All is well") }
+                try waitUntil("the IDs recur") { try lost.contains(old.root("SELECT CONNECTION_ID()")[...]) }
+                try cluster.switchOver(to: old)
+                let others = try old.root("SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID()")
+                try #require(!lost.isDisjoint(with: others.split(separator: "\n")))
+                let client = try old.connect()
+                #expect(try Set(writers.indices.map { try client.outcome("t\($0)") }) == ["none"])
+            }
+        }
+
         @Test func `a commit that waits is open, whatever its client is told or does`() throws {
             try Cluster.runForOutcomes { cluster, client in
                 for slave in cluster.slaves { try slave.hold() }

@@ -186,6 +186,8 @@ import Telemetry
         let isNewRun: Bool = target != nil && database.server?.hasResumed != true
         if isNewRun { driftMonitor.serverStarted() }
         if isNewRun { definitionWatch.databaseStarted() }
+        // An external server may only have been unreachable.
+        if isNewRun, database.isPrivate { node.clients.sharedState.outcomes.databaseRestarted() }
         definitionWatch.connection.setTarget(target)
         node.importKeeper.stopWorker()
         database.control.setTarget(target)

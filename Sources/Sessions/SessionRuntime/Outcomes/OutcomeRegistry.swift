@@ -23,7 +23,8 @@ package final class OutcomeRegistry: Sendable {
         var confirmedIDs: [TransactionID] = []
 
         mutating func recordLoss(of transaction: IdentifiedTransaction) {
-            if openTransactions[transaction.id] === transaction { openTransactions[transaction.id] = nil }
+            guard openTransactions[transaction.id] === transaction else { return }
+            openTransactions[transaction.id] = nil
             lostTransactions[transaction.connectionID] = transaction.id
         }
 
@@ -119,6 +120,15 @@ package final class OutcomeRegistry: Sendable {
     /// Call this when the server no longer has these threads.
     func forgetLostConnections(_ ids: some Sequence<UInt>) {
         state.withLock { for id in ids { $0.lostTransactions[id] = nil } }
+    }
+
+    /// Call this when a new server process has started. It runs none of the earlier transactions, and gives their
+    /// threads' IDs to other connections.
+    package func databaseRestarted() {
+        state.withLock { state in
+            state.openTransactions = [:]
+            state.lostTransactions = [:]
+        }
     }
 
     // MARK: Confirmed outcomes
