@@ -157,6 +157,40 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a trigger gets no NULL for a sequence value that went with a killed connection`() throws {
+            let schema = [
+                "CREATE SEQUENCE s START 100", "CREATE TABLE drawn (id INT DEFAULT NEXTVAL(s))",
+                "CREATE TABLE child (parent INT)",
+                "CREATE TRIGGER link BEFORE INSERT ON child FOR EACH ROW SET NEW.parent = LASTVAL(s)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let root = try Driver(socket: cluster.master.socket, user: "root")
+                let threads = "SELECT id FROM information_schema.processlist"
+                let waiting = "\(threads) WHERE state = 'Waiting for table metadata lock' AND db = 'd'"
+                for opening in ["DO 0", "BEGIN", "SET autocommit = 0", "SET time_zone = '+05:00'", "SET @v = 1"] {
+                    for isIdle in [true, false] {
+                        let drawer = try session(cluster.master, "INSERT INTO drawn VALUES ()", opening)
+                        try root.run("LOCK TABLES d.child WRITE")
+                        try drawer.send("SELECT * FROM child")
+                        try waitUntil("it waits") { try !root.run(waiting).isEmpty }
+                        let thread = try root.run(waiting)[0]
+                        if isIdle {
+                            try root.run("UNLOCK TABLES")
+                            _ = try drawer.receive()
+                        }
+                        try root.run("KILL \(thread)")
+                        try waitUntil("it has ended") { try !root.run(threads).contains(thread) }
+                        try root.run("UNLOCK TABLES")
+                        if !isIdle { _ = try? drawer.receive() }
+                        for sql in ["SELECT 1", "ROLLBACK", "INSERT INTO child VALUES ()", "COMMIT"] {
+                            _ = try? drawer.run(sql)
+                        }
+                        #expect(try root.run("SELECT COUNT(*) FROM d.child") == ["0"], "\(opening), idle: \(isIdle)")
+                    }
+                }
+            }
+        }
+
         @Test func `LAST_INSERT_ID outlasts the rollback of a transaction whose replay failed`() throws {
             try Cluster.runWithSchema([counters("t")]) { cluster in
                 let drivers = try cluster.slaves.map { try session($0, "BEGIN", "INSERT INTO t (n) VALUES (0)") }

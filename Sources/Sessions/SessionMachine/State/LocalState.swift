@@ -344,6 +344,7 @@ package struct LocalState {
         hasSetUserVariables = false
         routineSources = []
         preparedStatements = PreparedStatements()
+        sequenceValues.connectionLost()
         diagnosticsLost()
     }
 

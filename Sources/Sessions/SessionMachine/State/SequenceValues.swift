@@ -10,7 +10,7 @@ package struct SequenceValues {
 
     private var place: Place?
     private var hasMoved: Bool = false
-    /// Whether a change of master has taken the values, and a stored definition may read them.
+    /// Whether the values went with a master or a connection, and a stored definition may read them.
     package private(set) var mayHaveHiddenReaders: Bool = false
 
     package var mayExist: Bool { place != nil }
@@ -31,6 +31,9 @@ package struct SequenceValues {
             mayHaveHiddenReaders = true
         }
     }
+
+    /// The place must not outlive its connection, whose ID a restarted server gives to another.
+    mutating func connectionLost() { if case .connection = place { masterChanged() } }
 
     package mutating func hiddenReadersRuledOut() { mayHaveHiddenReaders = false }
 }

@@ -232,7 +232,6 @@ final class SessionConnection {
             return false
         }
         discardWithSessionState(owned)
-        scope.localState.sequenceValues.masterChanged()
         return true
     }
 
