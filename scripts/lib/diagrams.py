@@ -119,20 +119,20 @@ def throughput(page: str) -> Drawing:
     lines = page.partition("## Throughput")[2].splitlines()
     start = next(index for index, line in enumerate(lines) if line.startswith("| sysbench workload |"))
     header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in lines[start:lines.index("", start)])
-    columns = [index for index, name in enumerate(header) if name == "÷ Galera behind HAProxy"]
-    left, scale, bottom = 230, 320, 64 + 38 * len(rows)
+    left, scale, pitch = 230, 400, 52
+    bottom = 64 + pitch * len(rows)
     drawing = Drawing(760, bottom + 30)
     drawing.text(12, 24, "Throughput of ddbnode, relative to Galera behind HAProxy", "start", weight="bold")
-    for tick in (0, 0.25, 0.5, 0.75, 1, 1.25, 1.5):
+    for tick in (0, 0.25, 0.5, 0.75, 1, 1.25):
         drawing.line((left + scale * tick, 60), (left + scale * tick, bottom), color=INK if tick == 1 else "#d8dee4")
         drawing.text(left + scale * tick, bottom + 18, "equal" if tick == 1 else f"{tick:g}")
-    for place, (column, name, color) in enumerate(zip(columns, ("the master's port", "a slave's port"), (BLUE, ORANGE), strict=True)):
+    for place, (name, color) in enumerate(zip(header[2:], (BLUE, GREY, ORANGE), strict=True)):
         drawing.bar(left + 170 * place, 38, 12, 12, color)
         drawing.text(left + 170 * place + 18, 49, name, "start")
         for index, row in enumerate(rows):
-            drawing.bar(left, 66 + 38 * index + 14 * place, scale * float(row[column].split()[0]), 13, color)
+            drawing.bar(left, 66 + pitch * index + 14 * place, scale * float(row[2 + place]), 13, color)
     for index, row in enumerate(rows):
-        drawing.text(left - 10, 84 + 38 * index, row[0], "end")
+        drawing.text(left - 10, 91 + pitch * index, row[0], "end")
     return drawing
 
 
