@@ -25,7 +25,7 @@ extension LongTier {
             }
         }
 
-        @Test func `a transaction that ended with its database stays ended when its thread's ID is used again`() throws {
+        @Test func `a transaction that ended with its database stays ended when its thread's ID recurs`() throws {
             let failover = #"{"mode": "automatic", "databaseTimeoutMs": 2000}"#
             try Cluster.runForOutcomes(["failover": failover]) { cluster, _ in
                 let old = cluster.master
@@ -33,7 +33,9 @@ extension LongTier {
                 try waitUntil("all vote") { try old.status("members") == "1=voter 2=voter 3=voter" }
                 let writers = try (0..<60).map { _ in try old.connect() }
                 for (index, writer) in writers.enumerated() {
-                    for sql in [".id t\(index)", "BEGIN", "INSERT INTO d.t (v) VALUES (\(index))"] { try writer.ok(sql) }
+                    for sql in [".id t\(index)", "BEGIN", "INSERT INTO d.t (v) VALUES (\(index))"] {
+                        try writer.ok(sql)
+                    }
                 }
                 let lost = Set(try old.root(threads).split(separator: "\n"))
                 try old.holdDatabase()
