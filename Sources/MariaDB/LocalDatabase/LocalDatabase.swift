@@ -121,6 +121,14 @@ package import NodeConfig
         }
     }
 
+    /// The result is constant while the server runs, because both terms use the statement's start time.
+    package func readStartTime(_ done: @escaping ResultHandler<String?>) {
+        let sql: String = """
+            SELECT UNIX_TIMESTAMP() - VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME='UPTIME'
+            """
+        control.query(sql) { done($0.map(\.firstField)) }
+    }
+
     /// The result of one check of a running server.
     package struct Inspection {
         /// The settings that differ from the required ones, each with its value.

@@ -12,13 +12,28 @@ final class ExternalServer: ReachedDatabase {
     static let password = #"secret "of\ it"#
 
     let socket: String
-    private let pid: pid_t
+    private let home: String
+    private let options: [String]
+    private var pid: pid_t?
 
     /// With an account named as private databases have it: it stands in grants, which tests compare.
     init(_ cluster: Cluster, _ name: String, _ options: [String]) throws {
-        let home = "\(cluster.root)/\(name)"
-        try DatabaseTemplate.copy(into: home)
+        home = "\(cluster.root)/\(name)"
         socket = "\(home)/s"
+        self.options = options
+        try DatabaseTemplate.copy(into: home)
+        try start()
+        try root(
+            """
+            SET sql_log_bin = 0; CREATE OR REPLACE USER ddbnode_admin@localhost IDENTIFIED BY 'secret "of\\\\ it'; \
+            GRANT ALL ON *.* TO ddbnode_admin@localhost WITH GRANT OPTION
+            """
+        )
+    }
+
+    deinit { if let pid { kill(pid, SIGKILL) } }
+
+    private func start() throws {
         pid = try Processes.start(
             [
                 "/usr/sbin/mariadbd", "--no-defaults", "--datadir=\(home)/mariadb", "--socket=\(socket)",
@@ -28,16 +43,15 @@ final class ExternalServer: ReachedDatabase {
             in: home,
             log: "\(home)/log"
         )
-        try waitUntil("\(name) is up") { mariadb("SELECT 1").output == "1" }
-        try root(
-            """
-            SET sql_log_bin = 0; CREATE OR REPLACE USER ddbnode_admin@localhost IDENTIFIED BY 'secret "of\\\\ it'; \
-            GRANT ALL ON *.* TO ddbnode_admin@localhost WITH GRANT OPTION
-            """
-        )
+        try waitUntil("\(home) is up") { mariadb("SELECT 1").output == "1" }
     }
 
-    deinit { kill(pid, SIGKILL) }
+    func crashAndRestart() throws {
+        let old = try #require(pid)
+        kill(old, SIGKILL)
+        waitpid(old, nil, 0)
+        try start()
+    }
 
     /// For the node that uses it.
     var settings: [String: String] {

@@ -53,6 +53,7 @@ import Telemetry
     private let sandboxProblem: String?
     private var retryTimer: TimerID?
     private var preparationCount: Int = 0
+    private var externalStartTime: String?
 
     init(_ node: any NodeServices, onHalted: @escaping () -> Void, onStopped: @escaping () -> Void) {
         self.node = node
@@ -186,7 +187,7 @@ import Telemetry
         let isNewRun: Bool = target != nil && database.server?.hasResumed != true
         if isNewRun { driftMonitor.serverStarted() }
         if isNewRun { definitionWatch.databaseStarted() }
-        // An external server may only have been unreachable.
+        // An external server may only have been unreachable; see `detectExternalRestart`.
         if isNewRun, database.isPrivate { node.clients.sharedState.outcomes.databaseRestarted() }
         definitionWatch.connection.setTarget(target)
         node.importKeeper.stopWorker()
@@ -283,7 +284,20 @@ import Telemetry
                             + problems.map { "\n  - \($0)" }.joined()
                     )
                 }
-                database.detectProxyProtocol(nextStep(readSessionDefaults))
+                database.detectProxyProtocol(nextStep(detectExternalRestart))
+            }
+        )
+    }
+
+    /// Only another start time proves that the server's earlier transactions can no longer commit.
+    private func detectExternalRestart() {
+        database.readStartTime(
+            nextStep { [self] result in
+                let startTime: String?
+                do { startTime = try result.get() } catch { return retryPreparation("\(error)") }
+                if startTime != externalStartTime { node.clients.sharedState.outcomes.databaseRestarted() }
+                externalStartTime = startTime
+                readSessionDefaults()
             }
         )
     }

@@ -69,7 +69,7 @@ import NodeLogging
 
     /// Starts the periodic maintenance.
     package func startMaintenance() {
-        disconnect()
+        stopMaintenance()
         guard var target = context.adminTarget else { return }
         target.setupStatements += Self.connectionSetupSQL
         connection.setTarget(target)
@@ -77,12 +77,6 @@ import NodeLogging
     }
 
     package func stopMaintenance() {
-        // The database's connections end when the server stops, so none of them can still be committing.
-        outcomes.forgetLostConnections(outcomes.allLostConnectionIDs())
-        disconnect()
-    }
-
-    private func disconnect() {
         generation += 1
         isQueryRunning = false
         context.loop.cancel(timer)
