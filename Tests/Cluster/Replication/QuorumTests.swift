@@ -140,10 +140,11 @@ extension ClusterTier {
             try run { cluster, client in
                 try stopSlaves(cluster)
                 let other = try cluster.master.connect()
+                try other.ok("USE d")
                 try other.ask("INSERT INTO d.t VALUES (1)")
                 try cluster.waitUntilCommitWaits()
                 other.abort()
-                try waitUntil("the node has noticed") { try cluster.master.status("clients") == "2" }
+                try cluster.master.waitUntilSessionsEnd(in: "d")
                 #expect(try client.value(Self.count) == "0")
                 #expect(try cluster.master.root("SHOW PROCESSLIST").contains("Waiting for semi-sync ACK"))
                 resumeSlaves(cluster)
@@ -196,6 +197,7 @@ extension ClusterTier {
                 try stopSlaves(cluster)
                 let calling = try cluster.master.connect()
                 let locking = try cluster.master.connect()
+                for leaving in [calling, locking] { try leaving.ok("USE d") }
                 try calling.ask("SELECT d.put(1)")
                 try locking.ok("BEGIN")
                 try locking.ok("INSERT INTO d.t VALUES (2)")
@@ -207,7 +209,7 @@ extension ClusterTier {
                 }
                 calling.abort()
                 locking.abort()
-                try waitUntil("the node has noticed") { try cluster.master.status("clients") == "2" }
+                try cluster.master.waitUntilSessionsEnd(in: "d")
                 #expect(try client.value(Self.count) == "0")
                 #expect(try cluster.master.root(Self.count) == "0")
                 resumeSlaves(cluster)

@@ -88,6 +88,16 @@ extension NodeProcess: ReachedDatabase {
         try connect().ok(".status").rows.first { $0.first == name }?.last.flatMap { $0 } ?? ""
     }
 
+    /// Waits until the sessions that have chosen this database are gone. The count `clients` cannot show that, because
+    /// it includes a stopped node that has connected but sent no greeting.
+    func waitUntilSessionsEnd(in database: String) throws {
+        let observer = try connect()
+        try observer.ok("USE \(database)")
+        try waitUntil("only the observer uses \(database)") {
+            try observer.ok(".sessions").rows.count { $0[4] == database } == 1
+        }
+    }
+
     var logText: String { Files.text(log) ?? "" }
 
     /// Another thread writes the log, so a line may appear only after a reply has shown its event.

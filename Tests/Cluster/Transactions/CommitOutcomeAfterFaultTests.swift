@@ -50,11 +50,64 @@ extension LongTier {
             }
         }
 
+        private func runOnExternalServer(_ body: (NodeProcess, ExternalServer) throws -> Void) throws {
+            let cluster = try Cluster()
+            defer { cluster.remove() }
+            let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=1"])
+            let master = try cluster.add("master", server.settings)
+            try master.launch()
+            try master.waitUntilServing()
+            for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)"] { try master.connect().ok(sql) }
+            try body(master, server)
+        }
+
+        @Test func `a transaction that ended with an external server stays ended when its thread's ID recurs`() throws {
+            try runOnExternalServer { master, server in
+                let writer = try master.connect()
+                for sql in [".id lost", "BEGIN", "INSERT INTO d.t VALUES (1)"] { try writer.ok(sql) }
+                let thread = try #require(
+                    UInt(server.root("SELECT trx_mysql_thread_id FROM information_schema.innodb_trx"))
+                )
+                let uptime =
+                    "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'uptime'"
+                try waitUntil("the next run has another start time") { try server.root(uptime) != "0" }
+                try master.hold()
+                try server.crashAndRestart()
+                let others = try (0..<thread).map { _ in try Driver(socket: server.socket, user: "root") }
+                master.signal(SIGCONT)
+                try waitUntil("it has ended") { try master.connect().run(".outcome lost").fields["outcome"] == "none" }
+                #expect(try others.contains { try $0.run("SELECT CONNECTION_ID()") == ["\(thread)"] })
+            }
+        }
+
+        @Test func `a commit stays open while an external server that was out of reach still runs it`() throws {
+            try runOnExternalServer { master, server in
+                let root = try Driver(socket: server.socket, user: "root")
+                let threads = "SELECT id FROM information_schema.processlist WHERE user = 'ddbnode_admin'"
+                let writer = try master.connect()
+                for sql in [".id slow", "BEGIN", "INSERT INTO d.t VALUES (1)"] { try writer.ok(sql) }
+                // A commit that waits for its group stands for a slow disk, because no kill ends either wait.
+                try root.run("SET GLOBAL binlog_commit_wait_count = 2, GLOBAL binlog_commit_wait_usec = 60000000")
+                try writer.ask("COMMIT")
+                try waitUntil("it commits") { try !root.run("\(threads) AND info = 'COMMIT'").isEmpty }
+                try root.run("KILL CONNECTION USER ddbnode_admin")
+                #expect(master.logs("no connection to the database"))
+                let answer = try waitFor("the node answers again") {
+                    try master.connect().run("SELECT 1").error == nil ? master.connect().outcome("slow") : nil
+                }
+                #expect(answer == "open")
+                try root.run("INSERT INTO d.t VALUES (2)")
+                try root.run("SET GLOBAL binlog_commit_wait_count = 0")
+                try waitUntil("it is through") { try master.connect().outcome("slow") == "committed" }
+            }
+        }
+
         @Test func `a commit that waits is open, whatever its client is told or does`() throws {
             try Cluster.runForOutcomes { cluster, client in
                 for slave in cluster.slaves { try slave.hold() }
                 let told = try cluster.master.connect()
                 let gone = try cluster.master.connect()
+                try gone.ok("USE d")
                 try told.ok(".id told")
                 try told.ask("INSERT INTO d.t (v) VALUES (1)")
                 try cluster.waitUntilCommitWaits()
@@ -69,7 +122,7 @@ extension LongTier {
                 gone.abort()
                 #expect(try client.outcome("told") == "open")
                 #expect(try told.reply().error?.code == "NO-QUORUM")
-                try waitUntil("the node has noticed") { try cluster.master.status("clients") == "3" }
+                try cluster.master.waitUntilSessionsEnd(in: "d")
                 for id in ["told", "gone"] {
                     #expect(try client.outcome(id) == "open", "\(id)")
                     try told.refused("ID-OPEN", under: id, "INSERT INTO d.t (v) VALUES (3)")
