@@ -391,7 +391,7 @@ package final class ClientSession: IterationEndWork {
             scope.localState.insertIDReported(forwarded.lastInsertID)
             if forwarded.mayHaveLostSequenceValues {
                 scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)
-                scope.localState.sequenceValues.masterChanged()
+                scope.localState.sequenceValues.recordLoss()
             }
             answer([])
         case .runOptions(let options):

@@ -163,32 +163,42 @@ extension ClusterTier {
                 "CREATE TABLE child (parent INT)",
                 "CREATE TRIGGER link BEFORE INSERT ON child FOR EACH ROW SET NEW.parent = LASTVAL(s)",
             ]
-            try Cluster.runWithSchema(schema) { cluster in
+            try Cluster.runWithGateway(schema) { cluster, gateway in
                 let root = try Driver(socket: cluster.master.socket, user: "root")
-                let threads = "SELECT id FROM information_schema.processlist"
-                let waiting = "\(threads) WHERE state = 'Waiting for table metadata lock' AND db = 'd'"
-                for opening in ["DO 0", "BEGIN", "SET autocommit = 0", "SET time_zone = '+05:00'", "SET @v = 1"] {
-                    for isIdle in [true, false] {
-                        let drawer = try session(cluster.master, "INSERT INTO drawn VALUES ()", opening)
-                        try root.run("LOCK TABLES d.child WRITE")
-                        try drawer.send("SELECT * FROM child")
-                        try waitUntil("it waits") { try !root.run(waiting).isEmpty }
-                        let thread = try root.run(waiting)[0]
-                        if isIdle {
-                            try root.run("UNLOCK TABLES")
-                            _ = try drawer.receive()
-                        }
-                        try root.run("KILL \(thread)")
-                        try waitUntil("it has ended") { try !root.run(threads).contains(thread) }
-                        try root.run("UNLOCK TABLES")
-                        if !isIdle { _ = try? drawer.receive() }
-                        for sql in ["SELECT 1", "ROLLBACK", "INSERT INTO child VALUES ()", "COMMIT"] {
-                            _ = try? drawer.run(sql)
-                        }
-                        #expect(try root.run("SELECT COUNT(*) FROM d.child") == ["0"], "\(opening), idle: \(isIdle)")
+                let openings = ["DO 0", "BEGIN", "SET autocommit = 0", "SET time_zone = '+05:00'", "SET @v = 1"]
+                for socket in [cluster.master.driverSocket, cluster.slave(1).driverSocket, nil] {
+                    for (opening, isIdle) in openings.flatMap({ [($0, true), ($0, false)] }) {
+                        let drawer = try Driver(socket: socket, port: gateway.port, database: "d")
+                        for sql in ["INSERT INTO drawn VALUES ()", opening] { try drawer.run(sql) }
+                        try killConnection(of: drawer, whileIdle: isIdle, by: root)
+                        for sql in ["SELECT 1", "ROLLBACK"] { _ = try? drawer.run(sql) }
+                        // The loss of other state may have ended the session already.
+                        let expected: UInt32 = (try? drawer.ping()) == nil ? 2006 : 1927
+                        let error = #expect(throws: DriverError.self) { try drawer.run("INSERT INTO child VALUES ()") }
+                        _ = try? drawer.run("COMMIT")
+                        let label: Comment = "\(socket ?? "gateway"), \(opening), idle: \(isIdle)"
+                        #expect(error?.number == expected, label)
+                        #expect(try root.run("SELECT COUNT(*) FROM d.child") == ["0"], label)
                     }
                 }
             }
+        }
+
+        /// Finds the session's connection in the master's database by letting it wait for the table `child`.
+        private func killConnection(of session: Driver, whileIdle: Bool, by root: Driver) throws {
+            let threads = "SELECT id FROM information_schema.processlist"
+            let waiting = "\(threads) WHERE state = 'Waiting for table metadata lock' AND db = 'd'"
+            try root.run("LOCK TABLES d.child WRITE")
+            try session.send("SELECT * FROM child FOR UPDATE")
+            let thread = try waitFor("it waits") { try root.run(waiting).first }
+            if whileIdle {
+                try root.run("UNLOCK TABLES")
+                _ = try session.receive()
+            }
+            try root.run("KILL \(thread)")
+            try waitUntil("it has ended") { try !root.run(threads).contains(thread) }
+            try root.run("UNLOCK TABLES")
+            if !whileIdle { _ = try? session.receive() }
         }
 
         @Test func `LAST_INSERT_ID outlasts the rollback of a transaction whose replay failed`() throws {

@@ -304,7 +304,7 @@ package struct LocalState {
     /// Drops the pin for sequence values, because their use fails once they are lost.
     mutating func masterChanged() {
         connection.pins.remove(.lastValues)
-        sequenceValues.masterChanged()
+        sequenceValues.recordLoss()
         diagnosticsLost()
     }
 

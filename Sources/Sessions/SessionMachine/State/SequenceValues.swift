@@ -25,7 +25,7 @@ package struct SequenceValues {
         place = current
     }
 
-    package mutating func masterChanged() {
+    package mutating func recordLoss() {
         if mayExist {
             place = .anotherNode
             mayHaveHiddenReaders = true
@@ -33,7 +33,7 @@ package struct SequenceValues {
     }
 
     /// The place must not outlive its connection, whose ID a restarted server gives to another.
-    mutating func connectionLost() { if case .connection = place { masterChanged() } }
+    mutating func connectionLost() { if case .connection = place { recordLoss() } }
 
     package mutating func hiddenReadersRuledOut() { mayHaveHiddenReaders = false }
 }
