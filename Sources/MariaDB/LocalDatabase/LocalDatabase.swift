@@ -121,10 +121,12 @@ package import NodeConfig
         }
     }
 
-    /// The result is constant while the server runs, because both terms use the statement's start time.
+    /// The result is constant while the server runs, because both terms use the statement's start time. The uptime is
+    /// negative if the clock has been set back.
     package func readStartTime(_ done: @escaping ResultHandler<String?>) {
         let sql: String = """
-            SELECT UNIX_TIMESTAMP() - VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME='UPTIME'
+            SELECT UNIX_TIMESTAMP() - CAST(VARIABLE_VALUE AS SIGNED) FROM information_schema.GLOBAL_STATUS \
+            WHERE VARIABLE_NAME='UPTIME'
             """
         control.query(sql) { done($0.map(\.firstField)) }
     }
