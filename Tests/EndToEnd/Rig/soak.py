@@ -21,10 +21,20 @@ SLACK = {"node KiB": 1024, "node descriptors": 4, "node threads": 2, "database K
 
 def usage(machine: Machine, directory: str | None) -> dict[str, int]:
     pids = {"node": "$(systemctl show --value -p MainPID ddbnode)"} | ({"database": f"$(cat {directory}/mariadb/mariadb.pid)"} if directory else {})
-    commands = {"node threads": f"ls /proc/{pids['node']}/task | wc -l"} | ({"files": f"find {directory} -type f | wc -l"} if directory else {})
+    commands = {"node threads": f"ls /proc/{pids['node']}/task | wc -l"}
+    if directory:
+        # The activity history grows for a week, so require_expired_history checks it instead.
+        commands["files"] = f"find {directory} -path {directory}/activity -prune -o -type f -print | wc -l"
     for name, pid in pids.items():
         commands |= {f"{name} KiB": f"grep RssAnon /proc/{pid}/status | tr -dc '0-9\\n'", f"{name} descriptors": f"ls /proc/{pid}/fd | wc -l"}
     return dict(zip(commands, map(int, machine.shell("; ".join(commands.values())).split()), strict=True))
+
+
+def require_expired_history(machine: Machine, directory: str) -> None:
+    """Steps of 10 s are kept for an hour, and deleted every ten minutes."""
+    starts = [int(name.split("-")[0]) for name in machine.shell(f"ls {directory}/activity/10").split()]
+    minutes = (max(starts) - min(starts)) / 60
+    require(minutes < 72, f"{machine.name} has {minutes:.0f} minutes of the history's finest steps")
 
 
 def connect(user: str = "admin") -> Client:
@@ -78,6 +88,8 @@ def run(rig: Rig, _: bool) -> str:
         print(f"{host} {name}, by quarter:", *(f"{mean:.0f}" for mean in means))
         growing += [f"{host} {name}"] if means[3] > means[2] * 1.05 + SLACK[name] else []
     require(not growing, f"these still grow: {', '.join(growing)}")
+    for service in rig.services:
+        require_expired_history(service.machine, service.directory)
     rig.verify()
     rig.command("config", "unset", "replication.binlogKeepMs")
     return f"{number} switchovers and {next(serials)} sessions"
