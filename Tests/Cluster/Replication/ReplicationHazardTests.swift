@@ -171,6 +171,31 @@ extension ClusterTier {
             }
         }
 
+        /// 10.11 refuses the row. 11.8 accepts it, although no slave can apply it.
+        @Test func `a versioned row without a parent is on every node or on none, as its client was told`() throws {
+            let schema = [
+                "CREATE TABLE parent (id INT PRIMARY KEY) SELECT 1 AS id",
+                "CREATE TABLE child (id INT PRIMARY KEY, p INT REFERENCES parent (id)) WITH SYSTEM VERSIONING",
+                "INSERT INTO child VALUES (1, 1)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let client = try cluster.master.connect()
+                let refusal = try client.run("REPLACE INTO d.child VALUES (1, 99)").error?.code
+                #expect(refusal == nil || refusal == "1452")
+                try client.ok("INSERT INTO d.child VALUES (2, 1)")
+                try cluster.waitForSlaves()
+                try cluster.requireWellAndSameEverywhere()
+                for node in cluster.nodes {
+                    let parents = try node.root("SELECT GROUP_CONCAT(p ORDER BY id) FROM d.child")
+                    #expect(parents == (refusal == nil ? "99,1" : "1,1"))
+                }
+                let rebuilds = try cluster.slaves.map { try $0.status("rebuilds") }
+                try client.ok("UPDATE d.child SET p = 1")
+                try cluster.requireSameEverywhere()
+                #expect(try cluster.slaves.map { try $0.status("rebuilds") } == rebuilds)
+            }
+        }
+
         @Test func `whichever statement completes a crashing cascade from a versioned table, health says so`() throws {
             let schema = [
                 "CREATE TABLE `histö-ry` (id INT PRIMARY KEY) WITH SYSTEM VERSIONING",
