@@ -174,7 +174,7 @@ extension ClusterTier {
         /// 10.11 refuses the row. 11.8 accepts it, although no slave can apply it.
         @Test func `a versioned row without a parent is on every node or on none, as its client was told`() throws {
             let schema = [
-                "CREATE TABLE parent (id INT PRIMARY KEY) SELECT 1 AS id",
+                "CREATE TABLE parent (id INT PRIMARY KEY) SELECT seq AS id FROM seq_1_to_2",
                 "CREATE TABLE child (id INT PRIMARY KEY, p INT REFERENCES parent (id)) WITH SYSTEM VERSIONING",
                 "INSERT INTO child VALUES (1, 1)",
             ]
@@ -191,6 +191,7 @@ extension ClusterTier {
                 }
                 let rebuilds = try cluster.slaves.map { try $0.status("rebuilds") }
                 try client.ok("UPDATE d.child SET p = 1")
+                try client.ok("REPLACE INTO d.child VALUES (1, 2), (3, 2)")
                 try cluster.requireSameEverywhere()
                 #expect(try cluster.slaves.map { try $0.status("rebuilds") } == rebuilds)
             }
