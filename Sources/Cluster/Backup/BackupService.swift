@@ -114,10 +114,10 @@ package import Telemetry
 
     /// Reports that restores from the existing base backups may not lead to the master's state, and takes a new one
     /// from the master.
-    package func masterMayDifferFromLog(in object: String) {
+    package func archiveMayDiffer(because reason: String) {
         guard isConfigured else { return }
-        context.log.logAndAudit("the archive may differ from the master", ["object": object], as: .warning)
-        machine.masterMayDifferFromLog(in: object)
+        context.log.logAndAudit("the archive may differ from the master", ["why": reason], as: .warning)
+        machine.archiveMayDiffer(because: reason)
     }
 
     /// The marker lasts until the archive has started a new history.
@@ -292,7 +292,7 @@ package import Telemetry
     private func takeBase(for job: BackupJobs.Job?) {
         guard let (archiver, _, review) = archive else { return }
         // A slave that has not met the difference yet would pass it on.
-        let donors: [NodeStatus] = delegate.nodeStatuses.filter { machine.unloggedChange == nil || $0.id == context.id }
+        let donors: [NodeStatus] = delegate.nodeStatuses.filter { machine.doubt == nil || $0.id == context.id }
         let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: donors) {
             [self] result in
             base = nil

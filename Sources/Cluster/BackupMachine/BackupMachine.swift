@@ -82,10 +82,13 @@ package struct BackupMachine: Sendable {
     package private(set) var error: String?
     /// The history that cannot be continued, until the next base backup.
     private var broken: (history: String, reason: String)?
-    /// An object whose state on the master the archive may not lead to, until a later base backup of the master is
+    /// The reason why the archive may not lead to the master's state, until a later base backup of the master is
     /// complete.
-    package private(set) var unloggedChange: String?
-    private var isUnloggedChangeInBase: Bool = false
+    package private(set) var doubt: String?
+    private var isDoubtOlderThanBase: Bool = false
+    /// Spaces out the base backups for doubts, so that a recurring cause does not fill the repository.
+    private var doubtBackoff: Backoff = Backoff(initialMs: 10_000, maxMs: 6 * 3_600_000)
+    private var nextDoubtBaseMs: Int = 0
     /// The epoch in which this node was master at the last tick. It can lose and regain the role between two ticks.
     private var masterEpoch: Epoch?
     private var request: RequestState = .none
@@ -124,7 +127,7 @@ package struct BackupMachine: Sendable {
             nextCheckMs = 0
             error = nil
             broken = nil
-            unloggedChange = nil
+            doubt = nil
         }
         if history != nil || !conditions.isMaster { lastArchiving = conditions.now }
         if request == .none, conditions.nowMs >= nextRequestMs, let due = dueRequest(conditions) {
@@ -132,7 +135,8 @@ package struct BackupMachine: Sendable {
             actions.append(.send(due))
         }
         guard history != nil, conditions.duty == .master else { return actions }
-        if unloggedChange != nil { schedule.isRepairDue = true }
+        if conditions.nowMs - nextDoubtBaseMs > doubtBackoff.maxMs { doubtBackoff.reset() }
+        if doubt != nil, conditions.nowMs >= nextDoubtBaseMs { schedule.isRepairDue = true }
         if schedule.isBaseDue(conditions.intervals, at: conditions.now) { actions += baseRequested() }
         if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
             isDrilling = true
@@ -221,13 +225,13 @@ package struct BackupMachine: Sendable {
     package mutating func baseRequested() -> [Action] {
         guard case .archiving(let history, isTakingBase: false) = state else { return [] }
         state = .archiving(history: history, isTakingBase: true)
-        isUnloggedChangeInBase = true
+        isDoubtOlderThanBase = true
         return [.takeBase]
     }
 
-    package mutating func masterMayDifferFromLog(in object: String) {
-        unloggedChange = object
-        isUnloggedChangeInBase = false
+    package mutating func archiveMayDiffer(because reason: String) {
+        doubt = reason
+        isDoubtOlderThanBase = false
     }
 
     /// `schedule.isDrillRequested` stays true until a drill has ended.
@@ -239,7 +243,8 @@ package struct BackupMachine: Sendable {
         schedule.baseEnded(error: error, at: conditions.now)
         guard error == nil else { return }
         broken = nil
-        if isUnloggedChangeInBase { unloggedChange = nil }
+        if doubt != nil { nextDoubtBaseMs = conditions.nowMs + doubtBackoff.next() }
+        if isDoubtOlderThanBase { doubt = nil }
         nextRequestMs = 0
         isSettled = false
     }
@@ -346,13 +351,7 @@ package struct BackupMachine: Sendable {
             return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
         }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
-        if let unloggedChange {
-            return
-                """
-                The archive may be wrong, because the master's \(unloggedChange) differs from its log; a new base \
-                backup is being taken.
-                """
-        }
+        if let doubt { return "The archive may be wrong, because \(doubt); a new base backup is due." }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
         if case .failed(let reason, _) = tidying.outcome {
             return "Old backups cannot be compacted or deleted: \(reason)."

@@ -60,8 +60,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var verification: String?
     /// A slave's cursor in its record of changed definitions. Release 0.4.0 keeps no such record.
     package var definitionCursor: String?
-    /// The table at which a slave has stopped applying, because it has another shape than the master's rows.
-    package var mismatchedTable: String?
+    /// The last position that a slave has applied, if no retry can get it past the next transaction.
+    package var stoppedAfter: Position?
     /// The number of snapshots that a slave has taken since it started.
     package var snapshotCount: Int?
     /// The fingerprint of the sender's copy of the cluster's configuration.
@@ -104,7 +104,7 @@ package struct NodeProfile: Equatable, Sendable {
             case "rebuild.turn": rebuildTurn = NodeID(value).map { .node($0) } ?? .nobody
             case "verification": verification = value
             case "definitions": definitionCursor = value
-            case "shape": mismatchedTable = value
+            case "stopped": stoppedAfter = value == "-" ? .start : Position(list: value)
             case "snapshots": snapshotCount = Int(value)
             case "configuration": configurationFingerprint = value
             case "journal": hasJournalFiles = value == "yes"
@@ -135,7 +135,7 @@ package struct NodeProfile: Equatable, Sendable {
             ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
             ["configuration", configurationFingerprint], ["votes", wantsVote ? nil : "no"],
             ["site", isInPreferredSite ? "preferred" : nil], ["journal", hasJournalFiles ? "yes" : nil],
-            ["series", series?.description], ["definitions", definitionCursor], ["shape", mismatchedTable],
+            ["series", series?.description], ["definitions", definitionCursor], ["stopped", stoppedAfter?.description],
             ["claims", announcesClaims ? "yes" : nil], ["lag", hasPlannedLag ? "planned" : nil],
             ["term", term.map { "\($0.rawValue)" }],
         ]

@@ -149,13 +149,10 @@ import Telemetry
 
     /// The reason why the database fails to apply the journal, or nil if it is applying or not running.
     package var applyFailure: ApplyFailure? {
-        if case .failed(let failure) = applier.state { failure } else { shapes.mismatch?.failure }
+        if case .failed(let failure) = applier.state { failure } else { shapes.mismatch }
     }
 
     var applierState: Applier.State { applyFailure.map(Applier.State.failed) ?? applier.state }
-
-    /// The table whose shape keeps the database from applying, as `database.table`.
-    package var mismatchedTable: String? { shapes.mismatch.map { "\($0.table.database).\($0.table.table)" } }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node has lost.
     package var skipsRowErrors: Bool { applier.memoryErrorSkipper.isSkippingErrors }

@@ -18,8 +18,8 @@ import SystemIO
     private static let recheckMs: Int = 2000
     private static let waitMs: Int = 60_000
 
-    /// The table that has another shape, and the failure that it causes.
-    private(set) var mismatch: (table: TableMap.Name, failure: ApplyFailure)?
+    /// The failure that a table with another shape causes.
+    private(set) var mismatch: ApplyFailure?
 
     private let context: NodeContext
     private let window: ApplyWindow
@@ -69,7 +69,7 @@ import SystemIO
             if let difference = shape.difference(from: table.columns) {
                 // A snapshot must be later than the last transaction that the database can apply.
                 await awaitApplied(check.gtid.sequence - 1)
-                report(difference, of: shape.name)
+                report(difference)
                 await context.loop.sleep(milliseconds: Self.recheckMs)
                 continue
             }
@@ -79,15 +79,15 @@ import SystemIO
         return remaining.isEmpty ? ShapeApproval(gtid: check.gtid, stamps: stamps) : nil
     }
 
-    private func report(_ difference: String, of table: TableMap.Name) {
+    private func report(_ difference: String) {
         let failure: ApplyFailure = ApplyFailure(
             error: 0,
             explanation: difference,
             after: context.appliedPosition.value,
             isLasting: true
         )
-        guard !Task.isCancelled, failure != mismatch?.failure else { return }
-        mismatch = (table, failure)
+        guard !Task.isCancelled, failure != mismatch else { return }
+        mismatch = failure
         context.log.logAndAudit("a table has another shape than the master's rows", ["what": difference], as: .error)
     }
 

@@ -94,10 +94,7 @@ package enum EventSentences {
         "a difference was found": "{what}",
         "a table has another shape than the master's rows": "The node has stopped applying, because {what}.",
         "the archive may differ from the master":
-            """
-        The master's {object} differs from its log. A restore to a moment between that change and the next base \
-        backup may lack it.
-        """,
+            "Restores may fail or be wrong until the next base backup, because {why}.",
         "the nodes differ no more": "All nodes hold the same data again.",
     ]
 

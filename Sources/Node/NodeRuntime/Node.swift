@@ -137,7 +137,7 @@ import TableChecksums
     private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
     private(set) lazy var definitionMonitor: DefinitionMonitor = DefinitionMonitor(context, verifier) {
         [unowned self] in
-        backup.masterMayDifferFromLog(in: $0)
+        backup.archiveMayDiffer(because: $0)
     }
     private(set) lazy var splitParty: SplitParty = SplitParty(
         context: context,
@@ -417,7 +417,7 @@ extension Node: SlaveDelegate {
     var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.machine.rebuildRequest ?? .idle }
     var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
     var differencesText: String? { verifier.knownDifferences.abridgedText }
-    var mismatchedTable: String? { roles.current.slave?.replica.mismatchedTable }
+    var applyFailure: ApplyFailure? { roles.current.slave?.replica.applyFailure }
     func removedFromCluster() { members.removedByMaster() }
     func refusedAsCopy(_ why: String) { copyGuard.retire(because: why) }
     func admittedToCluster() { members.admittedByMaster() }

@@ -25,6 +25,20 @@ extension ClusterTier {
             }
         }
 
+        private func runBackup(_ arguments: String, of cluster: Cluster) throws {
+            let backups = cluster.root + "/backups"
+            let flags = "--repository \(backups) --key-file \(backups).key"
+            let result = Processes.shell("mkdir -p \(backups) && \(NodeProcess.binary) backup \(arguments) \(flags)")
+            try #require(result.code == 0, "\(result.output)")
+        }
+
+        private func waitForBaseBackup(of cluster: Cluster, after message: String) throws {
+            try waitUntil("a base backup follows \"\(message)\"", within: 90) {
+                let parts = cluster.master.logText.split(separator: message)
+                return parts.count > 1 && parts.last?.contains("a base backup is complete") == true
+            }
+        }
+
         @Test func `each kind of object is reported within ten seconds, until it is equal again`() throws {
             let changes = [
                 ("ALTER TABLE `größe` COMMENT 'x'", "ALTER TABLE `größe` COMMENT ''", "table d.größe"),
@@ -159,25 +173,12 @@ extension ClusterTier {
         {
             let child = "CREATE TABLE orders (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES customer (id))"
             try Cluster.runWithSchema(Self.schema + [child]) { cluster in
-                let backups = cluster.root + "/backups"
-                let enable =
-                    """
-                    mkdir \(backups) && \(NodeProcess.binary) backup enable \(cluster.master.address) --repository \
-                    \(backups) --key-file \(backups).key
-                    """
-                let enabled = Processes.shell(enable)
-                try #require(enabled.code == 0, "\(enabled.output)")
+                try runBackup("enable \(cluster.master.address)", of: cluster)
                 #expect(cluster.master.mariadb("GRANT SELECT, PROCESS ON d.* TO report IDENTIFIED BY 'a'").code != 0)
                 try waitUntil("the account is reported", within: 10) {
                     cluster.master.health?.contains("node 2 (account report@%), node 3 (account report@%)") == true
                 }
-                try waitUntil("the master is backed up", within: 90) {
-                    cluster.master.logText.split(separator: "the archive may differ from the master").last?.contains(
-                        "a base backup is complete"
-                    )
-                        == true
-                        && cluster.master.logText.contains("the archive may differ from the master")
-                }
+                try waitForBaseBackup(of: cluster, after: "the master's account report@% differs from its log")
 
                 let socket = cluster.master.socket
                 let holder = try Driver(socket: socket, user: "root", database: "d")
@@ -198,6 +199,29 @@ extension ClusterTier {
                 try waitUntil("the table is reported", within: 10) {
                     cluster.master.health?.contains("node 3 (table d.customer, account") == true
                 }
+            }
+        }
+
+        /// Either the master's row is in no log, or the slave that has lost it may be the source of the base backup.
+        @Test(arguments: [(0, "INSERT INTO d.customer VALUES (2, 0, 0)"), (1, "DELETE FROM d.customer")])
+        func `a transaction that stops a slave causes a base backup, from which later moments are restored`(
+            node: Int,
+            change: String
+        ) throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try runBackup("enable \(cluster.master.address)", of: cluster)
+                try waitForBaseBackup(of: cluster, after: "slave streaming")
+                try cluster.nodes[node].root("SET sql_log_bin = 0; \(change)")
+                try cluster.master.connect().ok("UPDATE d.customer SET points = 7")
+                try waitForBaseBackup(of: cluster, after: "a slave could not apply the transaction after")
+                try cluster.master.connect().ok("UPDATE d.customer SET points = 8")
+                try waitUntil("it is archived") {
+                    try cluster.master.status("backup.archived") == cluster.master.status("applied")
+                }
+                try runBackup("verify", of: cluster)
+                try waitUntilWell(cluster)
+                try cluster.requireSameEverywhere()
+                #expect(cluster.master.logText.split(separator: "a base backup is complete").count == 3)
             }
         }
 

@@ -307,4 +307,33 @@ struct BackupMachineTests {
         node.storeTrouble = "status 503"
         #expect(node.health == "Backups do not work: status 503.")
     }
+
+    @Test func `only a base backup that begins after a doubt ends it`() {
+        var node = Node.archiving()
+        #expect(node.machine.baseRequested() == [.takeBase])
+        node.machine.archiveMayDiffer(because: "of this")
+        node.machine.baseEnded(error: nil, node.conditions)
+        #expect(node.health == "The archive may be wrong, because of this; a new base backup is due.")
+        #expect(node.tick(after: 10).contains(.takeBase))
+        node.machine.baseEnded(error: nil, node.conditions)
+        #expect(node.health == nil)
+    }
+
+    @Test func `recurring doubts cause four base backups a day, and one at once after a quiet time`() {
+        var node = Node.archiving()
+        node.baseSeconds = 10_000_000
+        var bases = [0, 0, 0]
+        for minute in 0..<3 * 1440 {
+            node.machine.archiveMayDiffer(because: "of this")
+            guard node.tick(after: 60).contains(.takeBase) else { continue }
+            bases[minute / 1440] += 1
+            node.machine.baseEnded(error: nil, node.conditions)
+        }
+        #expect(bases == [15, 4, 4])
+        for pause in [13 * 3600, 10] {
+            node.machine.archiveMayDiffer(because: "of this")
+            #expect(node.tick(after: pause).contains(.takeBase))
+            node.machine.baseEnded(error: nil, node.conditions)
+        }
+    }
 }
