@@ -39,6 +39,7 @@ struct Review: Sendable {
             recorded.map { $0.nodeSettings["backup.keep"] != environment.nodeSettings["backup.keep"] } ?? false
         contents = HistoryContents(
             baseTimes: timely.map(\.time),
+            basePosition: bases.last?.position,
             lastDrill: history.lastDrill(),
             isOutdated: recorded?.replaysLike(environment) == false || hasOtherRetention
         )

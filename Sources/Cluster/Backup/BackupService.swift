@@ -24,6 +24,8 @@ package import Telemetry
     /// On a master: this node, and the equal slaves with its series of MariaDB. It could not restore a newer slave's
     /// files, nor an older slave its own.
     var nodeStatuses: [NodeStatus] { get }
+    /// On a master, the positions after which its slaves have last stopped applying.
+    var slaveStops: [Position] { get }
     /// The master that this slave follows.
     var liveMaster: NodeID? { get }
     /// Passes a request to another node. `done` receives its reply, or nil after any failure.
@@ -54,6 +56,7 @@ package import Telemetry
     /// The retention at the last reload. A change needs a review, which records it in a base backup.
     private var keep: String
     private var isRetired: Bool = false
+    private var reportedDoubt: String?
     /// Whether this process has written to an archive.
     private var hasArchived: Bool
 
@@ -74,6 +77,12 @@ package import Telemetry
     private var newHistoryMarker: String { context.directory.path + "/backup.new-history" }
     private var access: BackupAccess { BackupAccess(context, trouble) }
 
+    /// A position that this master has not passed belongs to a log that a forced promotion has given up.
+    private var lastStop: Position? {
+        let stops: [Position?] = delegate.slaveStops + [context.directory.state.stoppedAfter]
+        return stops.compactMap(\.self).filter { $0 < context.appliedPosition.value }.max()
+    }
+
     private var conditions: BackupConditions {
         func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
         return BackupConditions(
@@ -87,7 +96,8 @@ package import Telemetry
                 keepSeconds: seconds(settings.keep)
             ),
             hasRunningJob: jobs.hasRunningJob,
-            storeTrouble: trouble.reason
+            storeTrouble: trouble.reason,
+            lastStop: lastStop
         )
     }
 
@@ -95,8 +105,19 @@ package import Telemetry
     package func tick() {
         guard isConfigured else { return }
         perform(machine.ticked(conditions, wasPromotedByForce: FileIO.exists(newHistoryMarker)))
+        recordDoubt()
         base?.backup.tick()
         if let base { base.job?.report(base.backup.progress) }
+    }
+
+    /// The master stores a slave's stop too, because that slave may leave. It tries again at each tick.
+    private func recordDoubt() {
+        let doubt: String? = machine.doubt(conditions)
+        defer { reportedDoubt = doubt }
+        guard let doubt else { return }
+        if let lastStop { try? context.directory.store(stoppedAfter: lastStop) }
+        guard doubt != reportedDoubt else { return }
+        context.log.logAndAudit("the archive may differ from the master", ["why": doubt], as: .warning)
     }
 
     /// Stops all work if the node's settings no longer name this service's repository. Returns true if it has.
@@ -114,10 +135,8 @@ package import Telemetry
 
     /// Reports that restores from the existing base backups may not lead to the master's state, and takes a new one
     /// from the master.
-    package func archiveMayDiffer(because reason: String) {
-        guard isConfigured else { return }
-        context.log.logAndAudit("the archive may differ from the master", ["why": reason], as: .warning)
-        machine.archiveMayDiffer(because: reason)
+    package func masterMayDifferFromLog(in object: String) {
+        if isConfigured { machine.masterMayDifferFromLog(in: object) }
     }
 
     /// The marker lasts until the archive has started a new history.
@@ -292,7 +311,8 @@ package import Telemetry
     private func takeBase(for job: BackupJobs.Job?) {
         guard let (archiver, _, review) = archive else { return }
         // A slave that has not met the difference yet would pass it on.
-        let donors: [NodeStatus] = delegate.nodeStatuses.filter { machine.doubt == nil || $0.id == context.id }
+        let isInDoubt: Bool = machine.doubt(conditions) != nil
+        let donors: [NodeStatus] = delegate.nodeStatuses.filter { !isInDoubt || $0.id == context.id }
         let backup: BaseBackup = BaseBackup(context, archiver.history, review.environment, nodes: donors) {
             [self] result in
             base = nil
@@ -304,7 +324,7 @@ package import Telemetry
             case .success(let position):
                 context.log.logAndAudit("a base backup is complete", ["position": "\(position)"])
                 archiver.awaited = .now
-                machine.baseEnded(error: nil, conditions)
+                machine.baseEnded(error: nil, at: position, conditions)
                 // A slave's copy can lack the operator's last writes.
                 guard let job else { return }
                 start(job, covering: Moment(seconds: .min)) {

@@ -20,6 +20,8 @@ package struct BackupConditions: Sendable {
     let hasRunningJob: Bool
     /// The reason why requests to the store have been repeated for a while.
     let storeTrouble: String?
+    /// The position before the last transaction that a slave could not apply.
+    let lastStop: Position?
 
     /// - Parameter nowMs: the time of a monotonic clock.
     package init(
@@ -29,7 +31,8 @@ package struct BackupConditions: Sendable {
         now: Moment,
         intervals: BackupIntervals,
         hasRunningJob: Bool,
-        storeTrouble: String?
+        storeTrouble: String?,
+        lastStop: Position?
     ) {
         self.duty = duty
         self.epoch = epoch
@@ -38,6 +41,7 @@ package struct BackupConditions: Sendable {
         self.intervals = intervals
         self.hasRunningJob = hasRunningJob
         self.storeTrouble = storeTrouble
+        self.lastStop = lastStop
     }
 
     package var isMaster: Bool { duty == .master || duty == .pausedMaster }
@@ -61,13 +65,16 @@ package struct ArchiveEnd: Equatable, Sendable {
 /// The times of a history's base backups, in ascending order, and of its last drill.
 package struct HistoryContents: Equatable, Sendable {
     let baseTimes: [Moment]
+    /// The highest position of a base backup.
+    let basePosition: Position?
     let lastDrill: Moment?
     /// Whether the master's environment has changed since the newest base backup.
     let isOutdated: Bool
 
-    package init(baseTimes: [Moment], lastDrill: Moment?, isOutdated: Bool = false) {
+    package init(baseTimes: [Moment], basePosition: Position? = nil, lastDrill: Moment?, isOutdated: Bool = false) {
         self.isOutdated = isOutdated
         self.baseTimes = baseTimes
+        self.basePosition = basePosition
         self.lastDrill = lastDrill
     }
 }

@@ -82,13 +82,13 @@ package struct BackupMachine: Sendable {
     package private(set) var error: String?
     /// The history that cannot be continued, until the next base backup.
     private var broken: (history: String, reason: String)?
-    /// The reason why the archive may not lead to the master's state, until a later base backup of the master is
+    /// An object whose state on the master the archive may not lead to, until a later base backup of the master is
     /// complete.
-    package private(set) var doubt: String?
-    private var isDoubtOlderThanBase: Bool = false
-    /// Spaces out the base backups for doubts, so that a recurring cause does not fill the repository.
-    private var doubtBackoff: Backoff = Backoff(initialMs: 10_000, maxMs: 6 * 3_600_000)
-    private var nextDoubtBaseMs: Int = 0
+    private var unloggedChange: String?
+    private var isUnloggedChangeInBase: Bool = false
+    /// Spaces out the base backups for slaves' stops, so that a recurring cause does not fill the repository.
+    private var stopBackoff: Backoff = Backoff(initialMs: 10_000, maxMs: 6 * 3_600_000)
+    private var nextStopBaseMs: Int = 0
     /// The epoch in which this node was master at the last tick. It can lose and regain the role between two ticks.
     private var masterEpoch: Epoch?
     private var request: RequestState = .none
@@ -127,7 +127,7 @@ package struct BackupMachine: Sendable {
             nextCheckMs = 0
             error = nil
             broken = nil
-            doubt = nil
+            unloggedChange = nil
         }
         if history != nil || !conditions.isMaster { lastArchiving = conditions.now }
         if request == .none, conditions.nowMs >= nextRequestMs, let due = dueRequest(conditions) {
@@ -135,8 +135,9 @@ package struct BackupMachine: Sendable {
             actions.append(.send(due))
         }
         guard history != nil, conditions.duty == .master else { return actions }
-        if conditions.nowMs - nextDoubtBaseMs > doubtBackoff.maxMs { doubtBackoff.reset() }
-        if doubt != nil, conditions.nowMs >= nextDoubtBaseMs { schedule.isRepairDue = true }
+        if conditions.nowMs - nextStopBaseMs > stopBackoff.maxMs { stopBackoff.reset() }
+        let isStopBaseDue: Bool = conditions.nowMs >= nextStopBaseMs || schedule.isDrillRequested
+        if unloggedChange != nil || (stopAfterBase(conditions) != nil && isStopBaseDue) { schedule.isRepairDue = true }
         if schedule.isBaseDue(conditions.intervals, at: conditions.now) { actions += baseRequested() }
         if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
             isDrilling = true
@@ -170,6 +171,7 @@ package struct BackupMachine: Sendable {
             end = found
             schedule.firstBase = contents.baseTimes.first
             schedule.lastBase = contents.baseTimes.last
+            schedule.basePosition = contents.basePosition
             schedule.lastDrill = contents.lastDrill
             schedule.isOutdated = contents.isOutdated
             tidying.historyOpened()
@@ -225,26 +227,27 @@ package struct BackupMachine: Sendable {
     package mutating func baseRequested() -> [Action] {
         guard case .archiving(let history, isTakingBase: false) = state else { return [] }
         state = .archiving(history: history, isTakingBase: true)
-        isDoubtOlderThanBase = true
+        isUnloggedChangeInBase = true
         return [.takeBase]
     }
 
-    package mutating func archiveMayDiffer(because reason: String) {
-        doubt = reason
-        isDoubtOlderThanBase = false
+    package mutating func masterMayDifferFromLog(in object: String) {
+        unloggedChange = object
+        isUnloggedChangeInBase = false
     }
 
     /// `schedule.isDrillRequested` stays true until a drill has ended.
     package mutating func drillRequested() { schedule.drillRequested() }
 
-    package mutating func baseEnded(error: String?, _ conditions: BackupConditions) {
+    package mutating func baseEnded(error: String?, at position: Position? = nil, _ conditions: BackupConditions) {
         guard case .archiving(let history, isTakingBase: true) = state else { return }
         state = .archiving(history: history, isTakingBase: false)
         schedule.baseEnded(error: error, at: conditions.now)
         guard error == nil else { return }
         broken = nil
-        if doubt != nil { nextDoubtBaseMs = conditions.nowMs + doubtBackoff.next() }
-        if isDoubtOlderThanBase { doubt = nil }
+        if isUnloggedChangeInBase { unloggedChange = nil }
+        if stopAfterBase(conditions) != nil { nextStopBaseMs = conditions.nowMs + stopBackoff.next() }
+        schedule.basePosition = [schedule.basePosition, position].compactMap(\.self).max()
         nextRequestMs = 0
         isSettled = false
     }
@@ -258,6 +261,19 @@ package struct BackupMachine: Sendable {
     }
 
     // MARK: Decisions
+
+    /// The reason why a restore may not lead to the master's state. Only the master provides the next base backup then.
+    package func doubt(_ conditions: BackupConditions) -> String? {
+        unloggedChange.map { "the master's \($0) differs from its log" }
+            ?? stopAfterBase(conditions).map { "a slave could not apply the transaction after \($0)" }
+    }
+
+    /// One slave is reason enough: either no replay can pass that transaction, or the slave had diverged, and a base
+    /// backup may be its copy.
+    private func stopAfterBase(_ conditions: BackupConditions) -> Position? {
+        guard let stop = conditions.lastStop, let base = schedule.basePosition, base <= stop else { return nil }
+        return stop
+    }
 
     private func dueRequest(_ conditions: BackupConditions) -> Request? {
         switch state {
@@ -302,6 +318,7 @@ package struct BackupMachine: Sendable {
         let isCurrent: Bool = contents.baseTimes.last.map { $0.seconds + 1 >= lastBaseSeconds } ?? true
         if !isTakingBase, isCurrent {
             schedule.lastBase = contents.baseTimes.last
+            schedule.basePosition = contents.basePosition
             schedule.isOutdated = contents.isOutdated
         }
         schedule.firstBase = contents.baseTimes.first
@@ -351,7 +368,11 @@ package struct BackupMachine: Sendable {
             return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
         }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
-        if let doubt { return "The archive may be wrong, because \(doubt); a new base backup is due." }
+        if let doubt = doubt(conditions) {
+            let remedy: String =
+                isTakingBase ? "is being taken" : "follows after a backoff, or at once with ddbnode backup create"
+            return "The archive may be wrong, because \(doubt); a new base backup \(remedy)."
+        }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
         if case .failed(let reason, _) = tidying.outcome {
             return "Old backups cannot be compacted or deleted: \(reason)."

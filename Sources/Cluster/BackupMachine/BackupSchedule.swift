@@ -19,6 +19,8 @@ package struct BackupSchedule: Sendable {
 
     var firstBase: Moment?
     var lastBase: Moment?
+    /// The highest position of a base backup.
+    var basePosition: Position?
     package internal(set) var lastDrill: Moment?
     /// Whether the master's environment has changed since the newest base backup.
     var isOutdated: Bool = false

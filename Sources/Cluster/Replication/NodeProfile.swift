@@ -60,7 +60,7 @@ package struct NodeProfile: Equatable, Sendable {
     package var verification: String?
     /// A slave's cursor in its record of changed definitions. Release 0.4.0 keeps no such record.
     package var definitionCursor: String?
-    /// The last position that a slave has applied, if no retry can get it past the next transaction.
+    /// A slave's `NodeDirectory.State.stoppedAfter`.
     package var stoppedAfter: Position?
     /// The number of snapshots that a slave has taken since it started.
     package var snapshotCount: Int?

@@ -95,7 +95,15 @@ import Telemetry
         binlogServer.onJournalDamaged = { [weak self] in self?.repairJournal() }
         readerWatchdog.hasWork = { [weak self] in self?.hasWork ?? false }
         applier.needsRefetch = { [weak self] in self?.stopMergingSentTransactions() ?? false }
-        applier.onChecked = { [weak self] _ in self?.owner?.applierChecked(self?.applyFailure) }
+        applier.onChecked = { [weak self] _ in self?.applierChecked() }
+    }
+
+    private func applierChecked() {
+        // Each check tries to store it again, and a rebuild needs the same disk.
+        if let failure = applyFailure, failure.isPermanent {
+            try? context.directory.store(stoppedAfter: failure.lastApplied)
+        }
+        owner?.applierChecked(applyFailure)
     }
 
     private func observeJournal() {

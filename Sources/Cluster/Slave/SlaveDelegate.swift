@@ -1,4 +1,5 @@
 package import ClusterModel
+import DataDirectory
 package import EventLoop
 import LocalDatabase
 import NodeConfig
@@ -27,7 +28,6 @@ import Telemetry
     /// The first of those differences, for the master to check again; nil if there are none.
     var differencesText: String? { get }
 
-    var applyFailure: ApplyFailure? { get }
     var hasPlannedLag: Bool { get }
 
     /// Installs a member list received over the leader's link.
@@ -62,7 +62,7 @@ extension SlaveDelegate {
         profile.verification = differencesText
         profile.definitionCursor =
             context.isWitness ? nil : context.database.schema.shared.definitionChanges.cursor.description
-        profile.stoppedAfter = applyFailure.flatMap { $0.isPermanent ? $0.lastApplied : nil }
+        profile.stoppedAfter = context.directory.state.stoppedAfter
         profile.hasPlannedLag = hasPlannedLag
         profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count

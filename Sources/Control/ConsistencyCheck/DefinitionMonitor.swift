@@ -19,20 +19,19 @@ import TableChecksums
 
     private let context: NodeContext
     private let verifier: Verifier
-    private let onLogInDoubt: @LoopActor (_ reason: String) -> Void
+    private let onUnloggedChange: @LoopActor (_ object: String) -> Void
     private var slaves: [NodeID: SlaveDefinitions] = [:]
     private var mayWrite: Bool = false
     private var repairCount: Int = 0
-    /// The objects for which `onLogInDoubt` has been called, and which still differ.
+    /// The objects for which `onUnloggedChange` has been called, and which still differ.
     private var reportedObjects: Set<String> = []
-    /// The latest position after which a slave has stopped, and for which `onLogInDoubt` has been called.
-    private var reportedStop: Position?
 
-    /// - Parameter onLogInDoubt: called with the reason if a replay of the log may not lead to the master's state.
-    package init(_ context: NodeContext, _ verifier: Verifier, onLogInDoubt: @escaping @LoopActor (String) -> Void) {
+    /// - Parameter onUnloggedChange: called if the log probably does not lead to the master's state of the object.
+    package init(_ context: NodeContext, _ verifier: Verifier, onUnloggedChange: @escaping @LoopActor (String) -> Void)
+    {
         self.context = context
         self.verifier = verifier
-        self.onLogInDoubt = onLogInDoubt
+        self.onUnloggedChange = onUnloggedChange
     }
 
     /// On a master with slaves, names those with which not all known changes have been compared yet.
@@ -62,7 +61,7 @@ import TableChecksums
             slave.stop()
             slaves[id] = nil
         }
-        guard let profiles else { return (reportedObjects, reportedStop) = ([], nil) }
+        guard let profiles else { return reportedObjects = [] }
         forgetOwnDifferences()
         let statuses: [NodeStatus] = verifier.delegate.nodes()
         for id in members.map(\.id) {
@@ -71,7 +70,6 @@ import TableChecksums
             slave.tick(statuses.first { $0.id == id }, reportedCursor: profiles[id]?.definitionCursor)
         }
         reportUnloggedChanges(profiles)
-        reportStops(profiles)
     }
 
     private func makeSlave(_ id: NodeID) -> SlaveDefinitions {
@@ -105,19 +103,8 @@ import TableChecksums
     /// The slaves have the state to which the log leads.
     private func reportUnloggedChanges(_ profiles: [NodeID: NodeProfile]) {
         let objects: Set<String> = Set(verifier.knownDifferences.common(to: Set(profiles.keys)).map(\.description))
-        if let object = objects.subtracting(reportedObjects).min() {
-            onLogInDoubt("the master's \(object) differs from its log")
-        }
+        if let object = objects.subtracting(reportedObjects).min() { onUnloggedChange(object) }
         reportedObjects = objects
-    }
-
-    /// A slave that stops rebuilds itself before any comparison. One slave is reason enough: either no replay can pass
-    /// that transaction, or the slave had diverged, and a base backup may be its copy.
-    private func reportStops(_ profiles: [NodeID: NodeProfile]) {
-        guard let stop = profiles.values.compactMap(\.stoppedAfter).max(), reportedStop.map({ $0 < stop }) ?? true
-        else { return }
-        reportedStop = stop
-        onLogInDoubt("a slave could not apply the transaction after \(stop)")
     }
 
     private func replicateGrants(_ accounts: [String]) async {

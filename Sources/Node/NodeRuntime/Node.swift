@@ -137,7 +137,7 @@ import TableChecksums
     private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
     private(set) lazy var definitionMonitor: DefinitionMonitor = DefinitionMonitor(context, verifier) {
         [unowned self] in
-        backup.archiveMayDiffer(because: $0)
+        backup.masterMayDifferFromLog(in: $0)
     }
     private(set) lazy var splitParty: SplitParty = SplitParty(
         context: context,
@@ -396,6 +396,7 @@ extension Node: BackupDelegate {
         let equal: [NodeStatus] = roles.nodes().filter { $0.id == context.id || !divergedNodes.contains($0.id) }
         return equal.filter { [nil, context.database.series].contains(profiles[$0.id]?.series) }
     }
+    var slaveStops: [Position] { roles.current.master?.slaves.profiles.values.compactMap(\.stoppedAfter) ?? [] }
     var liveMaster: NodeID? { roles.liveMaster }
 
     func send(_ request: BackupRequest, to node: NodeID, done: @escaping @LoopActor @Sendable (AdminReply?) -> Void) {
@@ -417,7 +418,6 @@ extension Node: SlaveDelegate {
     var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.machine.rebuildRequest ?? .idle }
     var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
     var differencesText: String? { verifier.knownDifferences.abridgedText }
-    var applyFailure: ApplyFailure? { roles.current.slave?.replica.applyFailure }
     func removedFromCluster() { members.removedByMaster() }
     func refusedAsCopy(_ why: String) { copyGuard.retire(because: why) }
     func admittedToCluster() { members.admittedByMaster() }

@@ -52,6 +52,9 @@ extension NodeDirectory {
         package var failoverPausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
         package var inSyncRecord: InSyncRecord?
+        /// The position before the last transaction that this node, or a slave of it, could not apply. A restore from
+        /// a base backup up to there may stop too.
+        package var stoppedAfter: Position?
     }
 }
 
@@ -74,7 +77,7 @@ extension NodeDirectory.State {
             inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil,
             hasMemberList ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil, hasPartialBinlog ? "partial=yes" : nil,
             yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" },
-            failoverPausedFor.map { "paused=\($0)" },
+            failoverPausedFor.map { "paused=\($0)" }, stoppedAfter.map { "stopped=\($0)" },
         ]
         let afterSplit: [String?] = [
             undonePromotion.map { "undone=\($0.serverID)" }, unwrittenThrough.map { "unwritten=\($0)" },
@@ -142,6 +145,7 @@ extension NodeDirectory.State {
         cutOffWrites = try value("cutoff") { CutOffWrites(text: $0) }
         sentLimits = try value("sent") { SentLimits(text: $0) } ?? SentLimits()
         isCopy = try flag("copy")
+        stoppedAfter = try position("stopped")
         failoverPausedFor = try value("paused") { NodeID($0) }
         inSyncRecord = try value("insync") { InSyncRecord(text: String($0)) }
     }

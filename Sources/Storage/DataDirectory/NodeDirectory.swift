@@ -233,6 +233,10 @@ package import SystemIO
         if state.sentLimits != limits { try store { $0.sentLimits = limits } }
     }
 
+    package func store(stoppedAfter position: Position) throws(SystemError) {
+        if state.stoppedAfter != position { try store { $0.stoppedAfter = position } }
+    }
+
     package func storeIsCopy() throws(SystemError) { try store { $0.isCopy = true } }
 
     package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try store { $0.isRemoved = isRemoved } }

@@ -225,6 +225,30 @@ extension ClusterTier {
             }
         }
 
+        @Test func `the base backup after a slave's stop is still taken after a restart of all nodes`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                let backups = cluster.root + "/backups"
+                try runBackup("enable \(cluster.master.address)", of: cluster)
+                try waitForBaseBackup(of: cluster, after: "slave streaming")
+                try #require(Processes.shell("mv \(backups) \(backups).away").code == 0)
+                try cluster.master.root("SET sql_log_bin = 0; INSERT INTO d.customer VALUES (2, 0, 0)")
+                try cluster.master.connect().ok("UPDATE d.customer SET points = 7")
+                try waitUntil("both are rebuilt", within: 90) {
+                    try cluster.slaves.allSatisfy { try $0.status("rebuilds") == "1" }
+                }
+                for node in cluster.nodes { try node.stop() }
+                try #require(Processes.shell("mv -T \(backups).away \(backups)").code == 0)
+                for node in cluster.nodes { try node.launch() }
+                for node in cluster.nodes { try node.waitUntilServing() }
+                let master = try cluster.waitForLeader()
+                try master.connect().ok("UPDATE d.customer SET points = 8")
+                try waitUntil("it is archived") { try master.status("backup.archived") == master.status("applied") }
+                try waitUntilWell(cluster)
+                try runBackup("verify", of: cluster)
+                #expect(!cluster.nodes.contains { $0.logText.contains("the archive starts a new history") })
+            }
+        }
+
         @Test func `a slave that differs is no target of a switchover, and loses an election to an equal one`() throws {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 try waitUntil("all vote") {

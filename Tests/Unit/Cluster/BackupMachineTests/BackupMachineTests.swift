@@ -2,6 +2,8 @@ import BackupMachine
 import ClusterModel
 import Testing
 
+private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, server: 1, sequence: sequence)) }
+
 /// A machine with a clock and a role. It takes a base backup every 1,000 s, and runs a drill every 5,000 s.
 private struct Node {
     static let start = 1_000_000
@@ -12,6 +14,7 @@ private struct Node {
     var seconds = start
     var hasRunningJob = false
     var storeTrouble: String?
+    var lastStop: Position?
     var baseSeconds = 1000
 
     var now: Moment { Moment(seconds: seconds) }
@@ -26,7 +29,8 @@ private struct Node {
             now: now,
             intervals: BackupIntervals(baseSeconds: baseSeconds, drillSeconds: 5000, keepSeconds: 604_800),
             hasRunningJob: hasRunningJob,
-            storeTrouble: storeTrouble
+            storeTrouble: storeTrouble,
+            lastStop: lastStop
         )
     }
 
@@ -57,7 +61,8 @@ private struct Node {
     ) -> [BackupMachine
         .Action]
     {
-        answer(.opened(history: id, end, HistoryContents(baseTimes: bases, lastDrill: drill), obstacle: obstacle))
+        let contents = HistoryContents(baseTimes: bases, basePosition: bases.isEmpty ? nil : at(5), lastDrill: drill)
+        return answer(.opened(history: id, end, contents, obstacle: obstacle))
     }
 
     mutating func review(isOutdated: Bool = false) {
@@ -308,32 +313,48 @@ struct BackupMachineTests {
         #expect(node.health == "Backups do not work: status 503.")
     }
 
-    @Test func `only a base backup that begins after a doubt ends it`() {
+    @Test func `a slave's stop needs a base backup past it, also on the next master`() {
         var node = Node.archiving()
-        #expect(node.machine.baseRequested() == [.takeBase])
-        node.machine.archiveMayDiffer(because: "of this")
-        node.machine.baseEnded(error: nil, node.conditions)
-        #expect(node.health == "The archive may be wrong, because of this; a new base backup is due.")
-        #expect(node.tick(after: 10).contains(.takeBase))
-        node.machine.baseEnded(error: nil, node.conditions)
-        #expect(node.health == nil)
+        node.lastStop = at(4)
+        #expect(!node.tick(after: 1).contains(.takeBase) && node.health == nil)
+        node.lastStop = at(5)
+        #expect(node.tick(after: 1).contains(.takeBase))
+        let doubt = "The archive may be wrong, because a slave could not apply the transaction after 0-1-5"
+        #expect(node.health == "\(doubt); a new base backup is being taken.")
+        node.machine.baseEnded(error: nil, at: at(5), node.conditions)
+        #expect(!node.tick(after: 9).contains(.takeBase))
+        #expect(node.health?.hasSuffix("at once with ddbnode backup create.") == true)
+
+        var next = Node.archiving()
+        next.lastStop = at(5)
+        #expect(next.tick(after: 1).contains(.takeBase))
+        next.machine.baseEnded(error: nil, at: at(6), next.conditions)
+        #expect(!next.tick(after: 20).contains(.takeBase) && next.health == nil)
     }
 
-    @Test func `recurring doubts cause four base backups a day, and one at once after a quiet time`() {
+    @Test func `an operator's drill begins after the base backup that a stop needs, and waits for no backoff`() {
+        var node = Node.archiving()
+        node.lastStop = at(8)
+        node.tick(after: 1)
+        node.machine.baseEnded(error: nil, at: at(8), node.conditions)
+        node.machine.drillRequested()
+        let actions = node.tick(after: 1)
+        #expect(actions.contains(.takeBase) && !actions.contains(.drill))
+        node.machine.baseEnded(error: nil, at: at(9), node.conditions)
+        #expect(node.tick(after: 1).contains(.drill))
+    }
+
+    @Test func `recurring stops cause four base backups a day, and one at once after a quiet time`() {
         var node = Node.archiving()
         node.baseSeconds = 10_000_000
-        var bases = [0, 0, 0]
-        for minute in 0..<3 * 1440 {
-            node.machine.archiveMayDiffer(because: "of this")
-            guard node.tick(after: 60).contains(.takeBase) else { continue }
-            bases[minute / 1440] += 1
-            node.machine.baseEnded(error: nil, node.conditions)
+        func stop(after seconds: Int) -> Bool {
+            node.lastStop = at(UInt64(node.seconds))
+            guard node.tick(after: seconds).contains(.takeBase) else { return false }
+            node.machine.baseEnded(error: nil, at: at(UInt64(node.seconds)), node.conditions)
+            return true
         }
+        let bases = (1...3).map { _ in (1...1440).count { _ in stop(after: 60) } }
         #expect(bases == [15, 4, 4])
-        for pause in [13 * 3600, 10] {
-            node.machine.archiveMayDiffer(because: "of this")
-            #expect(node.tick(after: pause).contains(.takeBase))
-            node.machine.baseEnded(error: nil, node.conditions)
-        }
+        #expect([13 * 3600, 10, 10].map(stop) == [true, true, false])
     }
 }
