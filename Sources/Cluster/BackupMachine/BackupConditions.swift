@@ -20,7 +20,7 @@ package struct BackupConditions: Sendable {
     let hasRunningJob: Bool
     /// The reason why requests to the store have been repeated for a while.
     let storeTrouble: String?
-    /// The position before the last transaction that a slave could not apply.
+    /// The position before the last transaction that a slave could not apply, or has skipped after that.
     let lastStop: Position?
 
     /// - Parameter nowMs: the time of a monotonic clock.

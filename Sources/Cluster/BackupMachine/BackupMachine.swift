@@ -137,7 +137,7 @@ package struct BackupMachine: Sendable {
         guard history != nil, conditions.duty == .master else { return actions }
         if conditions.nowMs - nextStopBaseMs > stopBackoff.maxMs { stopBackoff.reset() }
         let isStopBaseDue: Bool = conditions.nowMs >= nextStopBaseMs || schedule.isDrillRequested
-        if unloggedChange != nil || (stopAfterBase(conditions) != nil && isStopBaseDue) { schedule.isRepairDue = true }
+        if unloggedChange != nil || (hasStopAfterBase(conditions) && isStopBaseDue) { schedule.isRepairDue = true }
         if schedule.isBaseDue(conditions.intervals, at: conditions.now) { actions += baseRequested() }
         if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
             isDrilling = true
@@ -246,7 +246,7 @@ package struct BackupMachine: Sendable {
         guard error == nil else { return }
         broken = nil
         if isUnloggedChangeInBase { unloggedChange = nil }
-        if stopAfterBase(conditions) != nil { nextStopBaseMs = conditions.nowMs + stopBackoff.next() }
+        if hasStopAfterBase(conditions) { nextStopBaseMs = conditions.nowMs + stopBackoff.next() }
         schedule.basePosition = [schedule.basePosition, position].compactMap(\.self).max()
         nextRequestMs = 0
         isSettled = false
@@ -265,14 +265,14 @@ package struct BackupMachine: Sendable {
     /// The reason why a restore may not lead to the master's state. Only the master provides the next base backup then.
     package func doubt(_ conditions: BackupConditions) -> String? {
         unloggedChange.map { "the master's \($0) differs from its log" }
-            ?? stopAfterBase(conditions).map { "a slave could not apply the transaction after \($0)" }
+            ?? (hasStopAfterBase(conditions) ? "a slave could not apply a transaction" : nil)
     }
 
     /// One slave is reason enough: either no replay can pass that transaction, or the slave had diverged, and a base
     /// backup may be its copy.
-    private func stopAfterBase(_ conditions: BackupConditions) -> Position? {
-        guard let stop = conditions.lastStop, let base = schedule.basePosition, base <= stop else { return nil }
-        return stop
+    private func hasStopAfterBase(_ conditions: BackupConditions) -> Bool {
+        guard let stop = conditions.lastStop, let base = schedule.basePosition else { return false }
+        return base <= stop
     }
 
     private func dueRequest(_ conditions: BackupConditions) -> Request? {
@@ -368,17 +368,16 @@ package struct BackupMachine: Sendable {
             return "The backup chain is broken, because \(broken.reason); a new base backup will continue it."
         }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }
-        if let doubt = doubt(conditions) {
-            let remedy: String =
-                isTakingBase ? "is being taken" : "follows after a backoff, or at once with ddbnode backup create"
-            return "The archive may be wrong, because \(doubt); a new base backup \(remedy)."
-        }
         if let reason = schedule.drillError { return "The last restore drill has failed: \(reason)." }
         if case .failed(let reason, _) = tidying.outcome {
             return "Old backups cannot be compacted or deleted: \(reason)."
         }
         let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving
-        guard conditions.now.seconds - time.seconds > Self.staleSeconds else { return nil }
+        guard conditions.now.seconds - time.seconds > Self.staleSeconds else {
+            let remedy: String =
+                isTakingBase ? "is being taken" : "follows after a backoff, or at once with ddbnode backup create"
+            return doubt(conditions).map { "The archive may be wrong, because \($0); a new base backup \(remedy)." }
+        }
         guard history != nil else { return "Nothing is archived, because the repository does not answer." }
         return "The archive is complete only up to \(time.text)."
     }

@@ -42,6 +42,8 @@ import Telemetry
     private let positionPoll: PositionPoll
     /// It grows whenever the database goes up or down, which makes the replies to earlier steps void.
     private var databaseRun: Int = 0
+    /// A stop is stored once, because the snapshot that ends it may store a later position.
+    private var storedStop: Position?
     /// Receives the outcome of the reconciliation that `databaseIsUp` has begun.
     private var onReconciled: (@LoopActor (StepResult) -> Void)?
 
@@ -99,9 +101,10 @@ import Telemetry
     }
 
     private func applierChecked() {
-        // Each check tries to store it again, and a rebuild needs the same disk.
-        if let failure = applyFailure, failure.isPermanent {
+        if let failure = applyFailure, failure.isPermanent, failure.lastApplied != storedStop {
+            // If the disk refuses it, the next check tries again.
             try? context.directory.store(stoppedAfter: failure.lastApplied)
+            storedStop = context.directory.state.stoppedAfter
         }
         owner?.applierChecked(applyFailure)
     }

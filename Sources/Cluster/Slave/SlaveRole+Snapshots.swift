@@ -1,4 +1,5 @@
 package import ClusterModel
+import DataDirectory
 import EventLoop
 import LocalDatabase
 import NodeConfig
@@ -78,6 +79,7 @@ extension SlaveRole: SnapshotJoiner {
         view.isLogEndKnown = replica.isLogEndKnown
         view.logEnd = max(journal.writtenPosition, context.appliedPosition.value)
         if case .upTo(let position) = journal.acknowledgedLimit { view.acknowledged = position }
+        view.isStopped = context.directory.state.stoppedAfter.map { context.appliedPosition.value <= $0 } ?? false
         view.hasTurn = link.isJoined && link.masterProfile?.rebuildTurn == .node(context.id)
         view.lacksSites = !context.hasComparedConfiguration && context.settings.site != NodeSettings.defaultSite
         view.nodesInOtherSites = Set(view.nodes.map(\.id).filter { !context.isInOwnSite($0) })

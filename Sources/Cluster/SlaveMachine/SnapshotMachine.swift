@@ -70,6 +70,8 @@ package struct SnapshotMachine: Sendable {
         /// Stop the database, put its former files back, and call `giveUp`.
         case restoreFormerFiles(reason: String)
         case divergedDataReplaced
+        /// Store this as the position after which the database has last stopped.
+        case storeStop(after: Position)
         case rebuildEnded(Rebuild, isInUse: Bool)
         case report(Report)
     }
@@ -298,7 +300,13 @@ package struct SnapshotMachine: Sendable {
             backoff.reset()
             let repaired: Divergence? = divergence.take()
             phase = .replacing(purpose, position, repaired: repaired)
-            return [.report(.fetched(from: donor.id)), .install(position, kind, savesBinlog: repaired != nil)]
+            var actions: [Action] = [.report(.fetched(from: donor.id))]
+            // Perhaps no slave tries the transactions that the master's snapshot skips, so each counts as a stop.
+            if view.isStopped, donor.role == .master, let last = position.gtid, last.sequence > 0 {
+                let previous: GTID = GTID(domain: 0, server: last.serverID, sequence: last.sequence - 1)
+                actions.append(.storeStop(after: Position(previous)))
+            }
+            return actions + [.install(position, kind, savesBinlog: repaired != nil)]
         case .failed(let reason) where laterDonors.isEmpty:
             return pause(purpose, after: "\(donor.donorDescription): \(reason)", view)
         case .refused(let reason) where laterDonors.isEmpty:

@@ -13,6 +13,8 @@ package struct SnapshotView: Sendable {
     package var logEnd: Position = .start
     /// The highest position that the node has acknowledged, or nil if that record is lost.
     package var acknowledged: Position?
+    /// Whether the database has not got past a transaction that it could not apply.
+    package var isStopped: Bool = false
     /// Whether the master lets this slave begin an automatic rebuild now.
     package var hasTurn: Bool = false
     /// Whether the node has a site, but does not know those of the others yet.

@@ -171,6 +171,8 @@ package import SlaveMachine
                 }
             )
         case .divergedDataReplaced: slave.divergedDataReplaced()
+        // The installation needs the same disk, and reports its failure.
+        case .storeStop(let position): try? context.directory.store(stoppedAfter: position)
         case .rebuildEnded(let rebuild, let isInUse): slave.rebuildEnded(rebuild, isInUse: isInUse)
         case .report(let report): auditTrail.record(report)
         }

@@ -52,8 +52,8 @@ extension NodeDirectory {
         package var failoverPausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
         package var inSyncRecord: InSyncRecord?
-        /// The position before the last transaction that this node, or a slave of it, could not apply. A restore from
-        /// a base backup up to there may stop too.
+        /// The position before the last transaction that this node, or a slave of it, could not apply or has skipped
+        /// after that. A restore from a base backup up to there may stop too.
         package var stoppedAfter: Position?
     }
 }

@@ -213,15 +213,39 @@ extension ClusterTier {
                 try waitForBaseBackup(of: cluster, after: "slave streaming")
                 try cluster.nodes[node].root("SET sql_log_bin = 0; \(change)")
                 try cluster.master.connect().ok("UPDATE d.customer SET points = 7")
-                try waitForBaseBackup(of: cluster, after: "a slave could not apply the transaction after")
+                try waitForBaseBackup(of: cluster, after: "a slave could not apply a transaction")
+                try waitUntilWell(cluster)
                 try cluster.master.connect().ok("UPDATE d.customer SET points = 8")
                 try waitUntil("it is archived") {
                     try cluster.master.status("backup.archived") == cluster.master.status("applied")
                 }
                 try runBackup("verify", of: cluster)
-                try waitUntilWell(cluster)
                 try cluster.requireSameEverywhere()
                 #expect(cluster.master.logText.split(separator: "a base backup is complete").count == 3)
+            }
+        }
+
+        /// The third transaction comes while the slaves wait for their second rebuild, so none of them tries it.
+        @Test func `a base backup also follows a transaction that the rebuilds have skipped`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                func updateUnloggedRow(_ id: Int) throws {
+                    try cluster.master.root("SET sql_log_bin = 0; INSERT INTO d.customer VALUES (\(id), 0, 0)")
+                    try cluster.master.connect().ok("UPDATE d.customer SET points = \(id)")
+                }
+                func waitForRebuilds(_ count: Int) throws {
+                    try waitUntil("both are rebuilt", within: 90) {
+                        try cluster.slaves.allSatisfy { try $0.status("rebuilds") == "\(count)" }
+                    }
+                }
+                try updateUnloggedRow(10)
+                try runBackup("enable \(cluster.master.address)", of: cluster)
+                try waitForRebuilds(1)
+                try updateUnloggedRow(20)
+                try #require(Processes.shell("\(NodeProcess.binary) backup create \(cluster.master.address)").code == 0)
+                try updateUnloggedRow(30)
+                try waitForRebuilds(2)
+                try waitUntilWell(cluster)
+                try runBackup("verify", of: cluster)
             }
         }
 

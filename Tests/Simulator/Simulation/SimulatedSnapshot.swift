@@ -93,6 +93,7 @@ final class SimulatedSnapshot {
         case .restoreFormerFiles(let reason):
             node.database.restart(on: nil)
             perform(machine.giveUp(reason, nowMs: nowMs))
+        case .storeStop: break
         case .divergedDataReplaced: node.database.divergedDataReplaced()
         case .rebuildEnded: break
         case .report(let report):

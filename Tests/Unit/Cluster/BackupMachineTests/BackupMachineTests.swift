@@ -319,7 +319,7 @@ struct BackupMachineTests {
         #expect(!node.tick(after: 1).contains(.takeBase) && node.health == nil)
         node.lastStop = at(5)
         #expect(node.tick(after: 1).contains(.takeBase))
-        let doubt = "The archive may be wrong, because a slave could not apply the transaction after 0-1-5"
+        let doubt = "The archive may be wrong, because a slave could not apply a transaction"
         #expect(node.health == "\(doubt); a new base backup is being taken.")
         node.machine.baseEnded(error: nil, at: at(5), node.conditions)
         #expect(!node.tick(after: 9).contains(.takeBase))

@@ -54,6 +54,16 @@ struct SnapshotMachineTests {
         #expect(machine.phase == .idle)
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func `only the master's snapshot for a stopped slave moves the stop`(isStopped: Bool, isFromMaster: Bool) {
+        var machine = fetching()
+        if isFromMaster { _ = machine.fetchEnded(.refused("it has stopped too"), view()) }
+        var now = view()
+        now.isStopped = isStopped
+        let actions = machine.fetchEnded(.ready(at(90), .physical), now)
+        #expect(actions.contains(.storeStop(after: at(89))) == (isStopped && isFromMaster))
+    }
+
     @Test func `a rebuild waits for its turn, unless an operator has asked`() {
         var machine = SnapshotMachine()
         _ = machine.begin(rebuild, reason: "why", nowMs: 0)
