@@ -1,7 +1,7 @@
 import ClusterHarness
 import Testing
 
-extension ClusterTier {
+extension LongTier {
     /// The cost of an operation depends on the objects that it concerns. These tests count files and rows.
     @Suite struct LargeDatabaseTests {
         private static let tableCount = 600
