@@ -145,6 +145,24 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a master that is cut off answers no read after its lease, although it is still in office`() throws {
+            let settings = [
+                "failover": #"{"mode": "automatic", "electionTimeoutMs": 6000, "clientWaitMs": 0}"#,
+                "replication": #"{"heartbeatMs": 200}"#,
+            ]
+            try run(settings) { cluster in
+                let reader = try cluster.master.connect()
+                #expect(try reader.value("SELECT COUNT(*) FROM d.t") == "0")
+                for slave in cluster.slaves { try slave.hold() }
+                defer { for slave in cluster.slaves { slave.signal(SIGCONT) } }
+                // The lease lasts two thirds of the election timeout, and the master steps down after all of it.
+                sleep(4)
+                let isAnswered = try reader.run("SELECT COUNT(*) FROM d.t").error == nil
+                let isMaster = try reader.ok(".role").word("role") == "master"
+                #expect(!(isAnswered && isMaster), "the master has answered without a lease")
+            }
+        }
+
         @Test func `a master that stood still for a while finds another in its place`() throws {
             try run { cluster in
                 let old = cluster.master
