@@ -20,7 +20,9 @@ def run(cluster, options):
     cluster.start_gateway(mysql_port=gateway[1])
 
     def client():
-        return Client(gateway, "sbtest", user=USER, password=PASSWORD)
+        session = Client(gateway, "sbtest", seconds=2 * PHASE_SECONDS, user=USER, password=PASSWORD)
+        session.rows(f"SET innodb_lock_wait_timeout = {2 * PHASE_SECONDS}")
+        return session
 
     wait("the gateway serves", client).close()
     with client() as session:
