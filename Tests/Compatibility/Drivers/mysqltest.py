@@ -74,6 +74,9 @@ def copy_tests(home):
     # This file deadlocks if another statement overtakes its blocked ALTER. With WAIT, a node leaves the ALTER in the server's queue.
     queued = copy / "main/flush-innodb.test"
     queued.write_bytes(queued.read_bytes().replace(b"ALTER TABLE t1 ADD INDEX i1(b)", b"ALTER TABLE t1 WAIT 600 ADD INDEX i1(b)"))
+    # This file prints the counters of plans. Without fresh statistics, those depend on when a connection has opened the table.
+    counting = copy / "main/single_delete_update.test"
+    counting.write_bytes(re.sub(rb"(?m)^INSERT INTO t2\b[^;]*;", rb"\g<0>\nANALYZE TABLE t2;", counting.read_bytes()))
     # A node's own connections come and go.
     for name in ("count_sessions.inc", "wait_until_count_sessions.inc"):
         (copy / "include" / name).write_text("")
