@@ -16,6 +16,7 @@ SHORT_MAIN = """dirty_close func_replace grant_kill group_by_innodb insert_updat
 SHORT_SUITES = """compat/oracle/t/type_blob csv/csv_alter_table engines/funcs/t/sq_in funcs_1/t/is_events handler/disconnect_4480
     heap/btree_varchar_null innodb/t/add_constraint innodb_fts/t/basic versioning/t/derived""".split()
 SHORT = {*(f"main/{name}.test" for name in SHORT_MAIN), *(f"suite/{name}.test" for name in SHORT_SUITES)}
+BEGINS_BACKUP = re.compile(rb"(?i)backup +stage +start")
 SOURCE = re.compile(rb"(?im)^[ \t]*(?:--)?[ \t]*source +([\w./-]+)")
 
 
@@ -28,6 +29,8 @@ def select(folders: Sequence[str], is_short: bool, patterns: Sequence[str], coun
         names = [name for name in names if any(re.search(pattern, name) or re.search(pattern, Path(name).stem) for pattern in patterns)]
     if count_max is not None and count_max < len(names):
         names = [names[number * len(names) // count_max] for number in range(count_max)]
+    # A server runs one backup at a time, and later files can make the rig's master take a base backup of itself.
+    names.sort(key=lambda name: not BEGINS_BACKUP.search((TESTS / name).read_bytes()))
     if after is not None:
         require(after in names, f"--after: {after} is not among the selected files")
         names = names[names.index(after) + 1:]
