@@ -236,16 +236,17 @@ watching() {
 # usage: long_rig PART   Each part has its own machines. A restore at its end gets the archive that the other scenarios have left.
 long_rig() {
     say "== rig:$1"
-    local arguments
+    local arguments disks=/var/tmp
     case $1 in
-        suites*) arguments=(--long sandbox logins names mysqltest restore) ;;
+        # A test file's time limit depends on its time at the plain server, so both sides need the same kind of disk.
+        suites*) arguments=(--long sandbox logins names mysqltest restore) disks=${TMPDIR:-$disks} ;;
         clients*) arguments=(--long drivers replay faults restore) ;;
         applications*) arguments=(--long applications frameworks percona incidents restore) ;;
         operations*) arguments=(--long hangs firewall operations alarms playbook upgrade keepalived distance) ;;
         *) arguments=("$1") ;;
     esac
     if [[ $1 == *-11.8 ]]; then arguments+=(--server 11.8); fi
-    scripts/test/rig.sh "${arguments[@]}" 2>&1 | tee ".build/test-rig:$1.log"
+    RIG_DISKS=$disks scripts/test/rig.sh "${arguments[@]}" 2>&1 | tee ".build/test-rig:$1.log"
 }
 
 part() {

@@ -45,6 +45,7 @@ These run only if they are named:
 It needs root, and the exit code is 77 without it. It keeps Debian roots in ~/.cache/ddbnode, and the logs of a failure in .build/rig-logs.
 
   \$DDBNODE                  a binary to package instead of building one; it must link the Swift runtime statically
+  \$RIG_DISKS                the directory for the machines' disks (default: /var/tmp)
   \$DEBIAN_MIRROR            the Debian mirror (default: debootstrap's)
   \$DEBIAN_SECURITY_MIRROR   the mirror of security updates (default: deb.debian.org)
 TEXT

@@ -206,7 +206,7 @@ def rig(suite: str, packages: Path, keep: Path | None = None) -> Iterator[Rig]:
     mounts: Sequence[list[str]] = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
     hierarchy = next((fields[1] for fields in mounts if fields[2] == "cgroup2"), None)
     require(hierarchy, "systemd-nspawn needs cgroup v2")
-    home = Path(tempfile.mkdtemp(prefix="ddbrig-", dir="/var/tmp"))
+    home = Path(tempfile.mkdtemp(prefix="ddbrig-", dir=os.environ.get("RIG_DISKS", "/var/tmp")))
     cgroups, created = Path(f"{hierarchy}/{home.name}"), None
     cgroups.mkdir()
     try:
