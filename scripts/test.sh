@@ -238,8 +238,11 @@ long_rig() {
     say "== rig:$1"
     local arguments disks=/var/tmp
     case $1 in
-        # A test file's time limit depends on its time at the plain server, so both sides need the same kind of disk.
-        suites*) arguments=(--long sandbox logins names mysqltest restore) disks=${TMPDIR:-$disks} ;;
+        suites*)
+            arguments=(--long sandbox logins names mysqltest restore)
+            # A test file's time limit depends on its time at the plain server, so both sides need the same kind of disk.
+            disks=${TMPDIR:-$disks}
+            ;;
         clients*) arguments=(--long drivers replay faults restore) ;;
         applications*) arguments=(--long applications frameworks percona incidents restore) ;;
         operations*) arguments=(--long hangs firewall operations alarms playbook upgrade keepalived distance) ;;
