@@ -177,7 +177,10 @@ def resident_mib(node: Node) -> int:
 
 def check_large_transaction(nodes: Cluster, gateway: Node) -> None:
     """A reader that stalls within 100 MB takes little memory, and learns of a failover by an error."""
-    before, seen = position(gateway), list[int]()
+    # The restart ends earlier readers, whose buffers would be counted too.
+    gateway.stop()
+    gateway.start()
+    before, seen = wait("the gateway serves", lambda: position(gateway)), list[int]()
     query(gateway.mysql_port, f"INSERT INTO d.t SELECT seq, REPEAT('y', 1 << 20) FROM d.seq_{ROWS_MAX}_to_{ROWS_MAX + 99}", user="app")
     nodes.wait_until_well()
     memory = resident_mib(gateway)
