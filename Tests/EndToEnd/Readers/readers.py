@@ -180,7 +180,8 @@ def check_large_transaction(nodes: Cluster, gateway: Node) -> None:
     # The restart ends earlier readers, whose buffers would be counted too.
     gateway.stop()
     gateway.start()
-    before, seen = wait("the gateway serves", lambda: position(gateway)), list[int]()
+    before = wait("the gateway serves", lambda: position(gateway))
+    seen: list[int] = []
     query(gateway.mysql_port, f"INSERT INTO d.t SELECT seq, REPEAT('y', 1 << 20) FROM d.seq_{ROWS_MAX}_to_{ROWS_MAX + 99}", user="app")
     nodes.wait_until_well()
     memory = resident_mib(gateway)
