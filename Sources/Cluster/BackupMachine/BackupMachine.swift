@@ -137,7 +137,8 @@ package struct BackupMachine: Sendable {
         guard history != nil, conditions.duty == .master else { return actions }
         if conditions.nowMs - nextStopBaseMs > stopBackoff.maxMs { stopBackoff.reset() }
         let isStopBaseDue: Bool = conditions.nowMs >= nextStopBaseMs || schedule.isDrillRequested
-        if unloggedChange != nil || (hasStopAfterBase(conditions) && isStopBaseDue) { schedule.isRepairDue = true }
+        if isStopBaseDue, hasStopAfterBase(conditions) { schedule.isRepairDue = true }
+        if unloggedChange != nil { schedule.isRepairDue = true }
         if schedule.isBaseDue(conditions.intervals, at: conditions.now) { actions += baseRequested() }
         if !isDrilling, schedule.isDrillDue(conditions.intervals, at: conditions.now) {
             isDrilling = true
@@ -215,7 +216,10 @@ package struct BackupMachine: Sendable {
     package mutating func retryRequested() { nextRequestMs = 0 }
 
     package mutating func archiverFailed(_ reason: String, _ conditions: BackupConditions) -> [Action] {
-        history == nil ? [] : stopArchiving(conditions) + fail(reason, conditions)
+        guard history != nil else { return [] }
+        // A master that steps down closes the archiver's source, before the next tick finds the change of role.
+        guard conditions.masterEpoch == masterEpoch else { return stopArchiving(conditions) }
+        return stopArchiving(conditions) + fail(reason, conditions)
     }
 
     /// The node's log no longer reaches back to the archive's end.
@@ -373,13 +377,14 @@ package struct BackupMachine: Sendable {
             return "Old backups cannot be compacted or deleted: \(reason)."
         }
         let time: Moment = history == nil ? lastArchiving : end?.checkedAt ?? lastArchiving
-        guard conditions.now.seconds - time.seconds > Self.staleSeconds else {
-            let remedy: String =
-                isTakingBase ? "is being taken" : "follows after a backoff, or at once with ddbnode backup create"
-            return doubt(conditions).map { "The archive may be wrong, because \($0); a new base backup \(remedy)." }
+        if conditions.now.seconds - time.seconds > Self.staleSeconds {
+            guard history != nil else { return "Nothing is archived, because the repository does not answer." }
+            return "The archive is complete only up to \(time.text)."
         }
-        guard history != nil else { return "Nothing is archived, because the repository does not answer." }
-        return "The archive is complete only up to \(time.text)."
+        guard let reason = doubt(conditions) else { return nil }
+        let remedy: String =
+            isTakingBase ? "is being taken" : "follows after a backoff, or at once with ddbnode backup create"
+        return "The archive may be wrong, because \(reason); a new base backup \(remedy)."
     }
 
     package var summary: String {

@@ -1,6 +1,7 @@
 import BlockingClient
 import ClusterModel
 import EventLoop
+import SchemaCatalog
 import TableChecksums
 
 /// The result of comparing one table's schema across nodes.
@@ -29,11 +30,26 @@ struct SchemaComparison {
     @LoopActor package static func confirmDifference(_ name: TableName, _ snapshots: VerifySnapshots)
         async throws(VerifyError) -> SchemaComparison
     {
+        let scope: DefinitionScope = DefinitionScope(
+            name.table == nil ? .databases : .tables,
+            database: name.database,
+            name: name.table
+        )
+        // Each reply has the master's current cursor, whichever one the request has named.
+        let start: DefinitionReply? = try await snapshots.askMaster(
+            .change(of: scope, after: DefinitionCursor(run: 0, number: 0))
+        )
         let before = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
         let replies = await snapshots.sendToAll(snapshots.slaveIDs, .readSchema(name, atLeast: before.appliedSequence))
         let after = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
-        guard before.schema == after.schema else { throw .schemaChanged("on the master, during the comparison") }
-        return SchemaComparison(after.schema, replies, snapshots)
+        let change: VerifyError = .schemaChanged("on the master, during the comparison")
+        guard before.schema == after.schema else { throw change }
+        let comparison: SchemaComparison = SchemaComparison(after.schema, replies, snapshots)
+        guard let start, !comparison.differenceByNode.isEmpty else { return comparison }
+        // A slave may have gone past that position, and seen a change that the master has undone since.
+        let end: DefinitionReply? = try await snapshots.askMaster(.change(of: scope, after: start.cursor))
+        guard end?.changedScopes == [] else { throw change }
+        return comparison
     }
 
     /// MariaDB 10.11 and 11.8 print some tables differently.

@@ -121,6 +121,16 @@ import TableChecksums
         return try await participant.perform(request)
     }
 
+    /// Returns nil if the master's release does not know the request.
+    func askMaster(_ request: DefinitionRequest) async throws(VerifyError) -> DefinitionReply? {
+        do throws(VerifyError) {
+            return try await sendRequest(masterID, .definitions(request)).definitionReply()
+        } catch {
+            guard error == .unknownRequest else { throw error }
+            return nil
+        }
+    }
+
     /// Returns nil if one of the two nodes has dropped out.
     func definitionComparison(with id: NodeID) -> DefinitionComparison? {
         guard let master = participants[masterID], let slave = participants[id] else { return nil }

@@ -211,6 +211,23 @@ extension LongTier {
             }
         }
 
+        /// The session's next statement would find the change of role, and end the session with its locks.
+        @Test func `a session that has begun before its master's takeover claims no named lock`() throws {
+            let claim: [UInt8] = [28] + [UInt8](repeating: 0, count: 8) + [1] + "a".utf8
+            try Cluster.run { cluster in
+                let earlier = try FrameClient(cluster.master)
+                try cluster.switchOver(to: cluster.slave(1))
+                try cluster.switchOver(to: cluster.master)
+                try earlier.send(claim)
+                #expect(try earlier.error()?.contains("NOT-MASTER") == true)
+                #expect(try cluster.master.root("SELECT IS_FREE_LOCK('a')") == "1")
+
+                let later = try FrameClient(cluster.master)
+                try later.send(claim)
+                #expect(try later.error()?.contains("another session may have had its locks") == true)
+            }
+        }
+
         @Test func `a statement on the direct path is listed and can be killed, and its transaction goes on`() throws {
             try run { cluster in
                 let holder = try FrameClient(cluster.master)

@@ -74,6 +74,24 @@ extension ClusterTier {
             }
         }
 
+        @Test func `a table that is dropped and created again meanwhile is no difference`() throws {
+            try run { cluster, client in
+                try client.ok("CREATE DATABASE e")
+                let port = cluster.master.port
+                let recreation = Background {
+                    let client = try Client(port: port, timeout: 60)
+                    for _ in 0..<500 {
+                        try client.ok("CREATE TABLE e.t (a INT PRIMARY KEY)")
+                        try client.ok("DROP TABLE e.t")
+                    }
+                }
+                var reported: [String] = []
+                repeat { reported += differences(try client.ok(".verify e")) } while !recreation.isDone
+                try recreation.value()
+                #expect(reported.filter { !$0.contains("its definition keeps changing") } == [])
+            }
+        }
+
         @Test func `the snapshot's position is found behind an event longer than the server reads by now`() throws {
             try run { cluster, client in
                 try client.ok("INSERT INTO d.kinds (id, l) VALUES ('long', REPEAT('z', 2000000))")

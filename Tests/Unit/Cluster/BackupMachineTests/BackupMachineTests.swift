@@ -201,6 +201,13 @@ struct BackupMachineTests {
         #expect(node.health == "Backups do not work: down.")
     }
 
+    @Test func `an archiver that ends with its node's term as master is no failure of the repository`() {
+        var node = Node.archiving()
+        node.duty = .slave
+        #expect(node.machine.archiverFailed("the log is closed", node.conditions) == [.stopArchiver])
+        #expect(node.health == nil)
+    }
+
     @Test func `health reports an archive that does not advance, on the master and on a slave`() {
         var master = Node.archiving()
         var silent = Node()
