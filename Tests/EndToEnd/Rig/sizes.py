@@ -85,6 +85,8 @@ def longest_pause(rig: Rig, change: Callable[[Service], object]) -> tuple[float,
             return max(timed(commit) for _ in itertools.takewhile(lambda _: not is_over.wait(0.01), range(WRITES_MAX)))
 
     old, is_over = rig.master_service(), threading.Event()
+    # After an import or a database's start, the comparison of all definitions opens files in the background.
+    wait("the definitions are compared", lambda: old.status()["verify.definitions"] == "current", SECONDS_MAX, 1)
     before = {service: opened_files(service) for service in rig.services if service is not old}
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
