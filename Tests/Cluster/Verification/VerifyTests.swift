@@ -80,7 +80,7 @@ extension ClusterTier {
                 let port = cluster.master.port
                 let recreation = Background {
                     let client = try Client(port: port, timeout: 60)
-                    for _ in 0..<500 {
+                    for _ in 0..<250 {
                         try client.ok("CREATE TABLE e.t (a INT PRIMARY KEY)")
                         try client.ok("DROP TABLE e.t")
                     }

@@ -70,6 +70,10 @@ def command(service: Service, *arguments: object) -> str:
     return output(*service.machine.entering(), "ddbnode", *arguments, seconds=SECONDS_MAX)
 
 
+def run_as_root(service: Service, sql: str) -> None:
+    service.machine.run("mariadb", "--no-defaults", "-S", f"{service.directory}/mariadb.sock", "-e", sql)
+
+
 def opened_files(service: Service) -> int:
     return int(service.run("SHOW GLOBAL STATUS LIKE 'Opened_files'")[0][1])
 
@@ -87,6 +91,9 @@ def longest_pause(rig: Rig, change: Callable[[Service], object]) -> tuple[float,
     old, is_over = rig.master_service(), threading.Event()
     # After an import or a database's start, the comparison of all definitions opens files in the background.
     wait("the definitions are compared", lambda: old.status()["verify.definitions"] == "current", SECONDS_MAX, 1)
+    # It leaves a small database in the server's caches, and evicts the system tables beside a large one. So both begin with empty caches.
+    for service in rig.services:
+        run_as_root(service, "FLUSH LOCAL TABLES")
     before = {service: opened_files(service) for service in rig.services if service is not old}
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
@@ -130,8 +137,7 @@ def measure(rig: Rig, databases: int) -> tuple[Figures, Figures]:
         times["import"] = timed(partial(command, first, "import", "start", "--from", "mysql://mover@db4:3306", "--password-file", "/root/password"))
         times["import"] += timed(partial(command, first, "import", "cutover", "--yes"))
     now = "ROUND(UNIX_TIMESTAMP(NOW(3)) * 1000)"
-    master = rig.master_service()
-    master.machine.run("mariadb", "--no-defaults", "-S", f"{master.directory}/mariadb.sock", "-e", f"""
+    run_as_root(rig.master_service(), f"""
         INSERT INTO ddbnode.outcomes SELECT CONCAT('ddbnode:', LOWER(HEX({now} + 1800000 | 1 << 48)), '-', LPAD(seq, 9, 0)), NULL, {now}
         FROM mysql.seq_1_to_{databases * IDS_PER_DATABASE}""")
     wait("the slaves have applied it", lambda: len({service.status()["applied"] for service in rig.services}) == 1, SECONDS_MAX, 1)
@@ -143,6 +149,7 @@ def measure(rig: Rig, databases: int) -> tuple[Figures, Figures]:
         "switchover": lambda old: command(old, "switchover", "--yes"), "failover": lambda old: list(kill_node(rig, old))}
     for name, change in changes.items():
         pauses, files = zip(*(longest_pause(rig, change) for _ in range(REPETITIONS)), strict=True)
+        print(f"{databases * 10} tables, files opened by each {name}:", *files)
         times[name], counts[f"files opened by a {name}"] = statistics.median(pauses), max(files)
     rig.make_master(first)
     times["restart"] = timed(last.stop) + timed(last.start) + timed(rig.status)
