@@ -104,8 +104,8 @@ struct MasterQuestions {
     /// Acquires the locks on whichever node is master.
     func claim(_ locks: CarriedLocks, done: @escaping (LockClaimResult) -> Void) {
         guard environment.role == .master else { return claimRemotely(locks, done: done) }
-        // A forwarded session may have begun during the takeover. Its next statement would find that change of role, and
-        // end it with its locks, so its owner must begin another.
+        // A forwarded session may have begun during the takeover. Its next statement would find that change of role,
+        // and end it with its locks, so its owner must begin another.
         guard environment.conditions.notReadyError == nil, !scope.hasRoleChanged else { return done(.noMaster) }
         acquire(locks.acquisitions[...]) {
             let hasAll: Bool = scope.localState.knownLockNames == locks.names.map { Array($0.utf8) }
