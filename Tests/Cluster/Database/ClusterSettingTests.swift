@@ -154,6 +154,29 @@ extension ClusterTier {
             }
         }
 
+        /// A read lock delays the storing of an assignment, and root's statement stands for one of the node's own.
+        @Test func `a switch of the event scheduler counts, whatever the server has when it is stored`() throws {
+            let cases = [
+                ("ON", nil, "ON"), ("0", "ON", "OFF"), ("'On'", "OFF", "ON"), ("@off", nil, "OFF"),
+                ("1, GLOBAL event_scheduler = 1 - 1", nil, "OFF"), ("OFF, GLOBAL event_scheduler = 1", "OFF", "ON"),
+            ]
+            try Cluster.run(slaves: 1) { cluster in
+                let locker = try Driver(cluster.master)
+                let client = try Driver(cluster.master)
+                for (number, (value, meanwhile, expected)) in cases.enumerated() {
+                    try client.run("SET @off = 'OFF'")
+                    try locker.run("FLUSH TABLES WITH READ LOCK")
+                    try client.run("SET GLOBAL event_scheduler = \(value)")
+                    #expect(try client.run("SELECT @@event_scheduler") == [expected], "\(value)")
+                    if let meanwhile { try cluster.master.root("SET GLOBAL event_scheduler = \(meanwhile)") }
+                    try locker.run("UNLOCK TABLES")
+                    try client.run("SET GLOBAL max_error_count = \(100 + number)")
+                    let stored = "SELECT value, @@event_scheduler FROM ddbnode.settings WHERE name = 'event_scheduler'"
+                    #expect(try cluster.master.root(stored) == "\(expected)\t\(expected)", "\(value)")
+                }
+            }
+        }
+
         @Test func `MariaDB's own procedures work without an account`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT)"]) { cluster in
                 let client = "--no-defaults -S \(cluster.master.driverSocket) -uany"

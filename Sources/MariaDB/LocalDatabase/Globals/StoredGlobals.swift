@@ -15,7 +15,7 @@ package struct StoredGlobals: Equatable {
         let sequence: UInt64
     }
 
-    static let schedulerVariable: String = "event_scheduler"
+    package static let schedulerVariable: String = "event_scheduler"
     static let selectSQL: String = "SELECT name, value, sequence FROM ddbnode.settings ORDER BY sequence"
     package static let createTableSQL: String = """
         CREATE TABLE IF NOT EXISTS ddbnode.settings (name VARCHAR(64) CHARACTER SET ascii NOT NULL PRIMARY KEY, \
@@ -65,9 +65,9 @@ package struct StoredGlobals: Equatable {
         }
         guard !shared.isEmpty else { return [] }
         var sequence: UInt64 = all.last?.sequence ?? 0
-        func replacingSQL(_ name: String) -> String {
+        func replacingSQL(_ name: String, knownValue: String? = nil) -> String {
             sequence += 1
-            let value: String = current[name]?.value.map { Quoting.stringLiteral($0) } ?? "NULL"
+            let value: String = (knownValue ?? current[name]?.value).map { Quoting.stringLiteral($0) } ?? "NULL"
             return "REPLACE INTO ddbnode.settings VALUES (\(Quoting.stringLiteral(name)), \(value), \(sequence))"
         }
         // The row of another spelling would come back if this one were removed.
@@ -85,7 +85,9 @@ package struct StoredGlobals: Equatable {
         for (assignment, names) in zip(shared, replaced) {
             statements += names.filter { $0 != assignment.name }.map(Self.deletingSQL)
             statements.append(
-                assignment.isDefault ? Self.deletingSQL(name: assignment.name) : replacingSQL(assignment.name)
+                assignment.isDefault
+                    ? Self.deletingSQL(name: assignment.name)
+                    : replacingSQL(assignment.name, knownValue: assignment.knownValue)
             )
         }
         return (all.isEmpty ? [Self.createTableSQL] : []) + ["START TRANSACTION"] + statements + ["COMMIT"]

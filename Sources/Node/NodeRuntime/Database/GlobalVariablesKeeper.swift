@@ -171,6 +171,11 @@ import StatementGate
         }
     }
 
+    /// Whether a client has given the variable a value that is not stored yet.
+    private func isPending(_ name: String) -> Bool {
+        queuedNames.contains(name) || blockedAssignments.contains { $0.name == name && isLatest($0) }
+    }
+
     /// A later change of its option replaces a blocked assignment.
     private func isLatest(_ blocked: GlobalAssignment) -> Bool {
         let key: String = ClusterKeys.normalized(ClusterKeys.optionPrefix + blocked.name)
@@ -266,13 +271,12 @@ import StatementGate
             guard duty == .master || duty == .pausedMaster && isForClient else {
                 return admin.setScheduler(isOn: false, finish)
             }
-            admin.synchronizeEvents { result in
-                if case .success = result {
-                    // An event could take a lock that a replay is about to claim.
-                    admin.setScheduler(isOn: isWanted && duty == .master && !self.context.gracePeriod.isOpen, finish)
-                } else {
-                    finish(result)
-                }
+            admin.synchronizeEvents { [self] result in
+                guard case .success = result else { return finish(result) }
+                // An event could take a lock that a replay is about to claim.
+                let mayRun: Bool = duty == .master && !context.gracePeriod.isOpen
+                if mayRun, isPending(StoredGlobals.schedulerVariable) { return finish(result) }
+                admin.setScheduler(isOn: isWanted && mayRun, finish)
             }
         }
     }
@@ -287,9 +291,6 @@ import StatementGate
                 evaluatedOptions = options
                 apply(admin, reset: reset, done)
             }
-        }
-        let isPending: @LoopActor (String) -> Bool = { [self] name in
-            queuedNames.contains(name) || blockedAssignments.contains { $0.name == name && isLatest($0) }
         }
         admin.applyStoredGlobals(reset: reset, isPending: isPending) { [self] result in
             guard case .success(let hasChanged) = result else { return done(result.map { _ in }) }

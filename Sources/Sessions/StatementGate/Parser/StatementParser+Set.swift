@@ -188,7 +188,10 @@ extension StatementParser {
             )
         }
         if global, name.count == 1, !isInBody {
-            result.globalAssignments.append(GlobalAssignment(name: name[0], isDefault: isAt(.default)))
+            let literal: String? = try peekLiteralValue(endingAt: keyword)
+            result.globalAssignments.append(
+                GlobalAssignment(name: name[0], isDefault: isAt(.default), literal: literal)
+            )
         }
         try parseAssignedValue(of: name, global: global, endingAt: keyword)
         // A variable set for one statement is restored afterwards.
