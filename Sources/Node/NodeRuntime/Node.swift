@@ -332,6 +332,10 @@ extension Node: SessionHost, SessionDelegate {
         peers.perform(kill, done: done)
     }
 
+    func announceGlobals(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void) {
+        database.globals.announce(names, on: connectionID, done)
+    }
+
     func serverStateChanged(
         _ assignments: [GlobalAssignment],
         by author: String,

@@ -154,25 +154,78 @@ extension ClusterTier {
             }
         }
 
-        /// A read lock delays the storing of an assignment, and root's statement stands for one of the node's own.
-        @Test func `a switch of the event scheduler counts, whatever the server has when it is stored`() throws {
-            let cases = [
-                ("ON", nil, "ON"), ("0", "ON", "OFF"), ("'On'", "OFF", "ON"), ("@off", nil, "OFF"),
-                ("1, GLOBAL event_scheduler = 1 - 1", nil, "OFF"), ("OFF, GLOBAL event_scheduler = 1", "OFF", "ON"),
-            ]
+        @Test func `a switch of the event scheduler counts although a read lock delays its storing`() throws {
+            let cases = [("ON", "ON"), ("@off", "OFF"), ("2 - 1", "ON"), ("ON, GLOBAL event_scheduler = 0", "OFF")]
             try Cluster.run(slaves: 1) { cluster in
                 let locker = try Driver(cluster.master)
                 let client = try Driver(cluster.master)
-                for (number, (value, meanwhile, expected)) in cases.enumerated() {
+                for (number, (value, expected)) in cases.enumerated() {
                     try client.run("SET @off = 'OFF'")
                     try locker.run("FLUSH TABLES WITH READ LOCK")
                     try client.run("SET GLOBAL event_scheduler = \(value)")
                     #expect(try client.run("SELECT @@event_scheduler") == [expected], "\(value)")
-                    if let meanwhile { try cluster.master.root("SET GLOBAL event_scheduler = \(meanwhile)") }
                     try locker.run("UNLOCK TABLES")
                     try client.run("SET GLOBAL max_error_count = \(100 + number)")
                     let stored = "SELECT value, @@event_scheduler FROM ddbnode.settings WHERE name = 'event_scheduler'"
                     #expect(try cluster.master.root(stored) == "\(expected)\t\(expected)", "\(value)")
+                }
+            }
+        }
+
+        /// A DEFAULT makes the node apply all settings again. The wait for the purge keeps the client's statement
+        /// running after its first assignment.
+        @Test func `the node writes no variable while a client assigns it`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT PRIMARY KEY)", "INSERT INTO t VALUES (1)"]) { cluster in
+                let client = try Driver(cluster.master, database: "d")
+                let holder = try Driver(cluster.master)
+                let option = "127.0.0.1:\(cluster.master.port) database.options.group_concat_max_len 1000"
+                try #require(Processes.shell("\(Processes.quoted(NodeProcess.binary)) config set \(option)").code == 0)
+                try holder.run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+                try client.run("UPDATE t SET i = 2")
+                try client.send("SET GLOBAL group_concat_max_len = 2000, GLOBAL innodb_max_purge_lag_wait = 0")
+                try waitFor(maxLength: 2000, on: [cluster.master])
+                try Driver(cluster.master).run("SET GLOBAL time_zone = DEFAULT")
+                try holder.run("ROLLBACK")
+                _ = try client.receive()
+                try #require(try client.run(".settings") == ["group_concat_max_len|2000"])
+                try waitFor(maxLength: 2000, on: cluster.nodes)
+            }
+        }
+
+        @Test func `a value that had to wait for a client's assignment takes effect if that fails`() throws {
+            let schema = ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (1)"]
+            let options = ["database": #"{"options": {"group_concat_max_len": 777}}"#]
+            try Cluster.withAccounts(options, making: schema) { cluster in
+                let client = try Driver(cluster.master, user: "boss", password: "p")
+                let holder = try Driver(cluster.master, user: "boss", password: "p")
+                let lock = "SELECT i FROM d.t FOR UPDATE"
+                for sql in ["BEGIN", lock] { try holder.run(sql) }
+                try client.send("SET @i = (\(lock)), GLOBAL group_concat_max_len = 'many'")
+                try waitUntil("the statement waits") {
+                    try cluster.master.root("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'").hasSuffix("\t1")
+                }
+                try cluster.master.login("boss").ok("SET GLOBAL group_concat_max_len = DEFAULT")
+                try holder.run("ROLLBACK")
+                #expect(throws: DriverError.self) { try client.receive() }
+                try waitFor(maxLength: 777, on: cluster.nodes)
+            }
+        }
+
+        private func waitFor(maxLength: Int, on nodes: [NodeProcess]) throws {
+            try waitUntil("group_concat_max_len is \(maxLength)") {
+                try nodes.allSatisfy { try $0.root("SELECT @@GLOBAL.group_concat_max_len") == "\(maxLength)" }
+            }
+        }
+
+        @Test func `clients that set different variables at the same time lose no value`() throws {
+            try Cluster.runWithGateway([]) { cluster, session in
+                let setter = try session()
+                let resetter = try Driver(cluster.master)
+                for value in 1000..<1100 {
+                    try resetter.send("SET GLOBAL time_zone = DEFAULT")
+                    try setter.run("SET GLOBAL group_concat_max_len = \(value)")
+                    _ = try resetter.receive()
+                    try #require(try resetter.run(".settings") == ["group_concat_max_len|\(value)"])
                 }
             }
         }

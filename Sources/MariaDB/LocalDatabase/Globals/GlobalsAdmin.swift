@@ -19,6 +19,9 @@ package import StatementGate
     private var applied: StoredGlobals = StoredGlobals()
     /// The server's message for each setting that it has refused.
     private var refusals: [String: String] = [:]
+    /// The variables that were not applied because a client was assigning them. Its statement may yet fail.
+    private var postponed: Set<String> = []
+    private var isAssigning: Bool = false
     private let connection: ControlConnection
     private var valuesAtStart: GlobalVariables?
     /// Nil if the state is not known, because a client may have changed it.
@@ -33,6 +36,7 @@ package import StatementGate
             stored = former.stored
             applied = former.applied
             refusals = former.refusals
+            postponed = former.postponed
         }
         var target = target
         // In strict mode, the server refuses a value that it would otherwise cut down.
@@ -69,7 +73,7 @@ package import StatementGate
     ///
     /// - Parameters:
     ///   - reset: the variables that a client has set to DEFAULT, which the server takes to mean its built-in value.
-    ///   - isPending: whether a client has assigned the variable a value that is not stored yet, and must stay.
+    ///   - isPending: whether the variable may have a client's value that is not stored yet, and must stay.
     package func applyStoredGlobals(
         reset: [String] = [],
         isPending: @escaping @LoopActor (String) -> Bool = { _ in false },
@@ -86,12 +90,13 @@ package import StatementGate
             let wanted: StoredGlobals = stored.following(options)
             // The zone's rows may have arrived since.
             let retried: [String] = refusals["time_zone"] == nil ? [] : ["time_zone"]
-            let statements = wanted.applyingSQL(after: applied, reset: reset, again: retried, atStart: valuesAtStart)
-                .filter { !isPending($0.name) }
-            let hasChanged: Bool = wanted != applied || !reset.isEmpty
+            let due: [String] = reset + postponed.filter { !isPending($0) }
+            let statements = wanted.applyingSQL(after: applied, reset: due, again: retried, atStart: valuesAtStart)
+            let hasChanged: Bool = wanted != applied || !due.isEmpty
+            postponed.subtract(due)
             refusals = refusals.filter { wanted[$0.key] != nil }
-            apply(statements[...]) { [self] result in
-                if case .success = result { applied = wanted }
+            apply(statements[...], unless: isPending) { [self] result in
+                if case .success = result { applied = wanted } else { postponed.formUnion(due) }
                 done(result.map { hasChanged || !retried.isEmpty && refusals["time_zone"] == nil })
             }
         }
@@ -99,25 +104,46 @@ package import StatementGate
 
     private func apply(
         _ statements: ArraySlice<(name: String, sql: String)>,
+        unless isPending: @escaping @LoopActor (String) -> Bool,
         _ done: @escaping LocalDatabase.ResultHandler<Void>
     ) {
         guard let (name, sql) = statements.first else { return done(.success(())) }
-        connection.query(sql) { [self] result in
+        let next: @LoopActor () -> Void = { [self] in apply(statements.dropFirst(), unless: isPending, done) }
+        guard !isPending(name) else {
+            postponed.insert(name)
+            return next()
+        }
+        assign(sql) { [self] result in
             if case .failure(let error) = result, error.lostConnection { return done(.failure(error)) }
             if case .failure(let error) = result { refusals[name] = error.messageText } else { refusals[name] = nil }
             guard refusals[name] == nil, stored[name] == nil,
                 let isOn = ["ON": true, "OFF": false][options.first { $0.name == name }?.value ?? ""]
             else {
-                return apply(statements.dropFirst(), done)
+                return next()
             }
             // The server ignores some switches that it cannot change now.
             connection.query("SELECT @@GLOBAL.\(Quoting.identifier(name))") { [self] result in
                 if (try? result.get())?.firstField == (isOn ? "0" : "1") {
                     refusals[name] = "the server has kept its value"
                 }
-                apply(statements.dropFirst(), done)
+                next()
             }
         }
+    }
+
+    private func assign(_ sql: String, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+        isAssigning = true
+        connection.runInOrder([sql]) { [self] result in
+            isAssigning = false
+            done(result)
+        }
+    }
+
+    /// Calls `done` once no assignment that the node has already sent can follow one of a client. It may be called
+    /// during another operation.
+    package func awaitOwnAssignment(_ done: @escaping @LoopActor () -> Void) {
+        guard isAssigning else { return done() }
+        connection.query("DO 0") { _ in done() }
     }
 
     /// On the master: stores the values that a client has just assigned.
@@ -125,7 +151,8 @@ package import StatementGate
         guard !assignments.isEmpty else { return done(.success(())) }
         if assignments.contains(where: { $0.name == StoredGlobals.schedulerVariable }) { isSchedulerOn = nil }
         readRows(GlobalVariables.selectSQL, else: done) { [self] in
-            write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0), refused: Set(refusals.keys)), done)
+            let notApplied: Set<String> = postponed.union(refusals.keys)
+            write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0), refused: notApplied), done)
         }
     }
 
@@ -188,7 +215,7 @@ package import StatementGate
 
     package func setScheduler(isOn: Bool, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
         guard isOn != isSchedulerOn else { return done(.success(())) }
-        connection.runInOrder(["SET GLOBAL event_scheduler=\(isOn ? "ON" : "OFF")"]) { [self] result in
+        assign("SET GLOBAL event_scheduler=\(isOn ? "ON" : "OFF")") { [self] result in
             if case .success = result { isSchedulerOn = isOn }
             done(result)
         }

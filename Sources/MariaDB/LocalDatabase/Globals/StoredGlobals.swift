@@ -65,9 +65,9 @@ package struct StoredGlobals: Equatable {
         }
         guard !shared.isEmpty else { return [] }
         var sequence: UInt64 = all.last?.sequence ?? 0
-        func replacingSQL(_ name: String, knownValue: String? = nil) -> String {
+        func replacingSQL(_ name: String) -> String {
             sequence += 1
-            let value: String = (knownValue ?? current[name]?.value).map { Quoting.stringLiteral($0) } ?? "NULL"
+            let value: String = current[name]?.value.map { Quoting.stringLiteral($0) } ?? "NULL"
             return "REPLACE INTO ddbnode.settings VALUES (\(Quoting.stringLiteral(name)), \(value), \(sequence))"
         }
         // The row of another spelling would come back if this one were removed.
@@ -85,9 +85,7 @@ package struct StoredGlobals: Equatable {
         for (assignment, names) in zip(shared, replaced) {
             statements += names.filter { $0 != assignment.name }.map(Self.deletingSQL)
             statements.append(
-                assignment.isDefault
-                    ? Self.deletingSQL(name: assignment.name)
-                    : replacingSQL(assignment.name, knownValue: assignment.knownValue)
+                assignment.isDefault ? Self.deletingSQL(name: assignment.name) : replacingSQL(assignment.name)
             )
         }
         return (all.isEmpty ? [Self.createTableSQL] : []) + ["START TRANSACTION"] + statements + ["COMMIT"]

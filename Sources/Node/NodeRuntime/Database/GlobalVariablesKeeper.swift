@@ -42,6 +42,8 @@ import StatementGate
     private var lastError: String?
     /// The options that `admin` has, and the configuration that it has recorded.
     private var evaluatedOptions: LiveOptions?, recordedConfiguration: ClusterConfiguration?
+    /// The variables that clients' running statements may assign, by the ID of the database connection.
+    private var announcedNames: [UInt: [String]] = [:]
     /// The variables of the assignments in `tasks` that have not begun.
     private var queuedNames: [String] = []
     /// The assignments that could not be stored yet, because a client holds a lock such as FLUSH TABLES WITH READ LOCK.
@@ -89,6 +91,8 @@ import StatementGate
     /// Whether a check is running, which may write to the log.
     var isBusy: Bool { !tasks.isEmpty }
 
+    private var isMaster: Bool { delegate.settingsDuty == .master || delegate.settingsDuty == .pausedMaster }
+
     func applyAtStart(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         enqueue(else: { done(.closed) }) { [self] admin, finish in
             apply(admin, reset: []) { result in
@@ -111,15 +115,21 @@ import StatementGate
         }
     }
 
+    /// Leaves these variables alone until the connection announces others, because the value to store is read from the
+    /// server after the client's statement. The statement may be sent when `done` is called.
+    func announce(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void) {
+        announcedNames[connectionID] = names.isEmpty ? nil : names
+        guard let admin, !names.isEmpty else { return done() }
+        admin.awaitOwnAssignment(done)
+    }
+
     /// Replicates what a client's statement has changed on this master.
     func record(
         _ assignments: [GlobalAssignment],
         by author: String,
         _ done: @escaping @LoopActor (ReplyError?) -> Void
     ) {
-        guard delegate.settingsDuty == .master || delegate.settingsDuty == .pausedMaster else {
-            return done(assignments.isEmpty ? nil : Self.notStored("this node is not the master"))
-        }
+        guard isMaster else { return done(assignments.isEmpty ? nil : Self.notStored("this node is not the master")) }
         var pending: (@LoopActor (ReplyError?) -> Void)? = done
         let timer = context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) {
             pending.take()?(Self.notStored("too few nodes have answered"))
@@ -171,9 +181,10 @@ import StatementGate
         }
     }
 
-    /// Whether a client has given the variable a value that is not stored yet.
+    /// Whether the variable may have a client's value that is not stored yet.
     private func isPending(_ name: String) -> Bool {
-        queuedNames.contains(name) || blockedAssignments.contains { $0.name == name && isLatest($0) }
+        announcedNames.values.joined().contains(name) || queuedNames.contains(name)
+            || blockedAssignments.contains { $0.name == name && isLatest($0) }
     }
 
     /// A later change of its option replaces a blocked assignment.
@@ -269,16 +280,20 @@ import StatementGate
             // A switchover waits for a client's statement, so the events that it changed are still recorded.
             let duty = delegate.settingsDuty
             guard duty == .master || duty == .pausedMaster && isForClient else {
-                return admin.setScheduler(isOn: false, finish)
+                return setScheduler(isOn: false, admin, finish)
             }
             admin.synchronizeEvents { [self] result in
                 guard case .success = result else { return finish(result) }
                 // An event could take a lock that a replay is about to claim.
-                let mayRun: Bool = duty == .master && !context.gracePeriod.isOpen
-                if mayRun, isPending(StoredGlobals.schedulerVariable) { return finish(result) }
-                admin.setScheduler(isOn: isWanted && mayRun, finish)
+                setScheduler(isOn: isWanted && duty == .master && !context.gracePeriod.isOpen, admin, finish)
             }
         }
+    }
+
+    /// A master leaves the switch to a later check while it may have a client's value.
+    private func setScheduler(isOn: Bool, _ admin: GlobalsAdmin, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+        if isMaster, isPending(StoredGlobals.schedulerVariable) { return done(.success(())) }
+        admin.setScheduler(isOn: isOn, done)
     }
 
     private func apply(_ admin: GlobalsAdmin, reset: [String], _ done: @escaping LocalDatabase.ResultHandler<Void>) {

@@ -38,6 +38,8 @@ final class ConnectionLease {
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// Whether the statement may be DDL, which must not be killed at any moment.
     private(set) var mayDefine: Bool = false
+    /// The global variables that the node leaves alone until the lease ends.
+    private(set) var announcedGlobals: [String] = []
     /// Set while DDL waits for its locks outside the server's queue.
     var isWaitingAside: Bool = false
     /// The reply that is being received.
@@ -120,7 +122,18 @@ final class ConnectionLease {
         environment.callDelegate({ $1($0.announceDefinitions()) }, done: { (_: Void) in })
     }
 
+    /// Call this before a statement that may assign these global variables.
+    func announceGlobals(_ names: [String], done: @escaping () -> Void) {
+        announcedGlobals = names
+        environment.callDelegate { [id = connection.connectionID] delegate, reply in
+            delegate.announceGlobals(names, on: id) { reply(()) }
+        } done: { [self] (_: Void) in
+            if isActive { done() }
+        }
+    }
+
     func end() {
+        if !announcedGlobals.isEmpty { announceGlobals([]) {} }
         if isActive, mayDefine { environment.sharedState.definitionsClock.changeEnded() }
         isActive = false
         replyStream = nil

@@ -25,6 +25,9 @@ package import StatementGate
 @LoopActor package protocol SessionDelegate: AnyObject, Sendable {
     /// The reason why clients' statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
+    /// Keeps the node from writing the global variables that the connection's statement may assign. An empty list ends
+    /// that.
+    func announceGlobals(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void)
     /// Replicates the global variables and the events that a client has changed, and reloads the defaults of sessions.
     func serverStateChanged(
         _ assignments: [GlobalAssignment],

@@ -126,12 +126,7 @@ private func mergePasses(_ one: Classification, _ other: Classification) throws(
     joined.readsMetadata = one.readsMetadata || other.readsMetadata
     joined.hasCompoundStatement = one.hasCompoundStatement || other.hasCompoundStatement
     joined.assignments.formUnion(other.assignments)
-    joined.globalAssignments = one.globalAssignments.compactMap { assignment in
-        if other.globalAssignments.contains(assignment) { return assignment }
-        // Only the server knows the value if the two readings differ in it.
-        let hasSameName: Bool = other.globalAssignments.contains { $0.name == assignment.name }
-        return hasSameName ? GlobalAssignment(name: assignment.name, isDefault: false) : nil
-    }
+    joined.globalAssignments = one.globalAssignments.filter(other.globalAssignments.contains)
     joined.rootDefinerRanges += other.rootDefinerRanges
     joined.statementCount = max(one.statementCount, other.statementCount)
     return joined

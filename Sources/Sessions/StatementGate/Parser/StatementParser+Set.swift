@@ -188,10 +188,7 @@ extension StatementParser {
             )
         }
         if global, name.count == 1, !isInBody {
-            let literal: String? = try peekLiteralValue(endingAt: keyword)
-            result.globalAssignments.append(
-                GlobalAssignment(name: name[0], isDefault: isAt(.default), literal: literal)
-            )
+            result.globalAssignments.append(GlobalAssignment(name: name[0], isDefault: isAt(.default)))
         }
         try parseAssignedValue(of: name, global: global, endingAt: keyword)
         // A variable set for one statement is restored afterwards.

@@ -10,23 +10,9 @@ package struct GlobalAssignment: Sendable, Equatable {
         "innodb_buffer_pool_dump_now", "innodb_buffer_pool_load_", "innodb_monitor_", "debug",
     ]
 
-    private static let schedulerValues: [String: String] = [
-        "on": "ON", "'on'": "ON", "1": "ON", "off": "OFF", "'off'": "OFF", "0": "OFF",
-    ]
-
     /// The lowercase name.
     package let name: String
     package let isDefault: Bool
-    /// The value to store, or nil for the one that the server has. The node switches the event scheduler itself, and
-    /// may do so between a client's statement and the reading of its value.
-    package let knownValue: String?
-
-    /// - Parameter literal: the lowercase value, if the statement certainly assigns it.
-    init(name: String, isDefault: Bool, literal: String? = nil) {
-        self.name = name
-        self.isDefault = isDefault
-        knownValue = name == "event_scheduler" ? literal.flatMap { Self.schedulerValues[$0] } : nil
-    }
 
     /// The message for the client, if any of the assignments stays on one node.
     package static func scopeNote(of assignments: [GlobalAssignment]) -> String? {

@@ -133,6 +133,7 @@ import TextProtocol
     func lastPosition(writtenBy serverID: UInt32) -> Position? { nil }
     func retainedEvents(after position: Position) -> RetainedEvents? { nil }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
+    func announceGlobals(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void) { done() }
     func serverStateChanged(
         _ assignments: [GlobalAssignment],
         by author: String,
