@@ -336,12 +336,17 @@ extension Node: SessionHost, SessionDelegate {
         database.globals.announce(names, on: connectionID, done)
     }
 
+    func abandonGlobals(on connectionID: UInt) { database.globals.abandon(on: connectionID) }
+
     func serverStateChanged(
         _ assignments: [GlobalAssignment],
+        on connectionID: UInt,
         by author: String,
         _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
     ) {
-        database.globals.record(assignments, by: author) { [self] error in database.reloadDefaults { done(error) } }
+        database.globals.record(assignments, on: connectionID, by: author) { [self] error in
+            database.reloadDefaults { done(error) }
+        }
     }
 
     func announceDefinitions() { gateways.announceDefinitions() }

@@ -173,21 +173,28 @@ extension ClusterTier {
         }
 
         /// A DEFAULT makes the node apply all settings again. The wait for the purge keeps the client's statement
-        /// running after its first assignment.
-        @Test func `the node writes no variable while a client assigns it`() throws {
+        /// running after its first assignments.
+        @Test func `the node overwrites no variable while a client assigns it, even through another`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT PRIMARY KEY)", "INSERT INTO t VALUES (1)"]) { cluster in
                 let client = try Driver(cluster.master, database: "d")
                 let holder = try Driver(cluster.master)
-                let option = "127.0.0.1:\(cluster.master.port) database.options.group_concat_max_len 1000"
-                try #require(Processes.shell("\(Processes.quoted(NodeProcess.binary)) config set \(option)").code == 0)
+                for option in ["group_concat_max_len 1000", "long_query_time 5"] {
+                    let command = "config set 127.0.0.1:\(cluster.master.port) database.options.\(option)"
+                    try #require(Processes.shell("\(Processes.quoted(NodeProcess.binary)) \(command)").code == 0)
+                }
                 try holder.run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
                 try client.run("UPDATE t SET i = 2")
-                try client.send("SET GLOBAL group_concat_max_len = 2000, GLOBAL innodb_max_purge_lag_wait = 0")
+                try client.send(
+                    """
+                    SET GLOBAL log_slow_query_time = 7, GLOBAL group_concat_max_len = 2000, GLOBAL \
+                    innodb_max_purge_lag_wait = 0
+                    """
+                )
                 try waitFor(maxLength: 2000, on: [cluster.master])
                 try Driver(cluster.master).run("SET GLOBAL time_zone = DEFAULT")
                 try holder.run("ROLLBACK")
                 _ = try client.receive()
-                try #require(try client.run(".settings") == ["group_concat_max_len|2000"])
+                try #require(try client.run(".settings") == ["group_concat_max_len|2000", "log_slow_query_time|7.000000"])
                 try waitFor(maxLength: 2000, on: cluster.nodes)
             }
         }
@@ -199,8 +206,9 @@ extension ClusterTier {
                 let client = try Driver(cluster.master, user: "boss", password: "p")
                 let holder = try Driver(cluster.master, user: "boss", password: "p")
                 let lock = "SELECT i FROM d.t FOR UPDATE"
+                try client.run("SET GLOBAL character_set_server = latin1, GLOBAL collation_server = latin1_bin")
                 for sql in ["BEGIN", lock] { try holder.run(sql) }
-                try client.send("SET @i = (\(lock)), GLOBAL group_concat_max_len = 'many'")
+                try client.send("SET @i = (\(lock)), GLOBAL character_set_server = 'many'")
                 try waitUntil("the statement waits") {
                     try cluster.master.root("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'").hasSuffix("\t1")
                 }
@@ -208,6 +216,30 @@ extension ClusterTier {
                 try holder.run("ROLLBACK")
                 #expect(throws: DriverError.self) { try client.receive() }
                 try waitFor(maxLength: 777, on: cluster.nodes)
+                try waitUntil("the later setting has won") {
+                    try cluster.nodes.allSatisfy { try $0.root("SELECT @@GLOBAL.collation_server") == "latin1_bin" }
+                }
+            }
+        }
+
+        @Test func `an assignment whose client has left is undone`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT PRIMARY KEY)", "INSERT INTO t VALUES (1)"]) { cluster in
+                let holder = try Driver(cluster.master)
+                var client: Driver? = try Driver(cluster.master, database: "d")
+                try holder.run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+                try client?.run("UPDATE t SET i = 2")
+                try client?.run("SET GLOBAL event_scheduler = ON, GLOBAL group_concat_max_len = 1000")
+                try client?.send(
+                    """
+                    SET GLOBAL event_scheduler = OFF, GLOBAL group_concat_max_len = 2000, GLOBAL \
+                    innodb_max_purge_lag_wait = 0
+                    """
+                )
+                try waitFor(maxLength: 2000, on: [cluster.master])
+                client = nil
+                try waitFor(maxLength: 1000, on: cluster.nodes)
+                try waitUntil("the scheduler runs") { try cluster.master.root("SELECT @@event_scheduler") == "ON" }
+                try holder.run("ROLLBACK")
             }
         }
 

@@ -91,7 +91,8 @@ def longest_pause(rig: Rig, change: Callable[[Service], object]) -> tuple[float,
     old, is_over = rig.master_service(), threading.Event()
     # After an import or a database's start, the comparison of all definitions opens files in the background.
     wait("the definitions are compared", lambda: old.status()["verify.definitions"] == "current", SECONDS_MAX, 1)
-    # It leaves a small database in the server's caches, and evicts the system tables beside a large one. So both begin with empty caches.
+    # That comparison leaves a small database in the server's caches, and evicts the system tables beside a large one.
+    # So both begin with empty caches.
     for service in rig.services:
         run_as_root(service, "FLUSH LOCAL TABLES")
     before = {service: opened_files(service) for service in rig.services if service is not old}

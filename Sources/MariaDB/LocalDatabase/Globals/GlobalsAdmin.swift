@@ -17,11 +17,13 @@ package import StatementGate
     /// See `LiveOptions`.
     package var options: [StoredGlobals.Setting] = []
     private var applied: StoredGlobals = StoredGlobals()
+    private var optionsInEffect: [StoredGlobals.Setting] = []
+    /// The variables that must get the cluster's value again, although `applied` does not show it.
+    private var dueResets: Set<String> = []
+    /// The callers of `awaitOwnAssignments`. It is nil unless the node is assigning variables.
+    private var waiters: [@LoopActor () -> Void]?
     /// The server's message for each setting that it has refused.
     private var refusals: [String: String] = [:]
-    /// The variables that were not applied because a client was assigning them. Its statement may yet fail.
-    private var postponed: Set<String> = []
-    private var isAssigning: Bool = false
     private let connection: ControlConnection
     private var valuesAtStart: GlobalVariables?
     /// Nil if the state is not known, because a client may have changed it.
@@ -35,8 +37,9 @@ package import StatementGate
             valuesAtStart = former.valuesAtStart
             stored = former.stored
             applied = former.applied
+            optionsInEffect = former.optionsInEffect
+            dueResets = former.dueResets
             refusals = former.refusals
-            postponed = former.postponed
         }
         var target = target
         // In strict mode, the server refuses a value that it would otherwise cut down.
@@ -59,7 +62,10 @@ package import StatementGate
 
     /// Returns the options whose values the running server has at these revisions, unless a client has overridden them.
     package func appliedOptions(among revisions: [String: Int]) -> [String: Int] {
-        let sequences: [String: UInt64] = Dictionary(options.map { ($0.name, $0.sequence) }, uniquingKeysWith: max)
+        let sequences: [String: UInt64] = Dictionary(
+            optionsInEffect.map { ($0.name, $0.sequence) },
+            uniquingKeysWith: max
+        )
         return revisions.filter { option, revision in
             let variable: String = DatabaseOption.variable(of: option)
             let appliedRevision: UInt64 = sequences[variable] ?? 0
@@ -69,20 +75,32 @@ package import StatementGate
 
     // MARK: Variables
 
+    /// Makes the next application give these variables the cluster's values. A client may have set them to DEFAULT,
+    /// which the server takes to mean its built-in value, or to a value that will not be stored.
+    package func reset(_ names: [String]) {
+        dueResets.formUnion(names.filter(GlobalAssignment.isClusterWide))
+        if names.contains(StoredGlobals.schedulerVariable) { isSchedulerOn = nil }
+    }
+
+    /// Calls `done` once the assignments that the node has begun are complete. It may be called during an operation.
+    package func awaitOwnAssignments(_ done: @escaping @LoopActor () -> Void) {
+        if waiters == nil { done() } else { waiters?.append(done) }
+    }
+
+    private func endOwnAssignments() { for waiter in waiters.take() ?? [] { waiter() } }
+
     /// Applies the stored settings. `done` receives whether any has changed.
     ///
-    /// - Parameters:
-    ///   - reset: the variables that a client has set to DEFAULT, which the server takes to mean its built-in value.
-    ///   - isPending: whether the variable may have a client's value that is not stored yet, and must stay.
+    /// - Parameter mustWait: whether the server may have a client's value that is not stored yet. A later call then
+    ///   applies all settings, because one variable can change others.
     package func applyStoredGlobals(
-        reset: [String] = [],
-        isPending: @escaping @LoopActor (String) -> Bool = { _ in false },
+        mustWait: @escaping @LoopActor () -> Bool,
         _ done: @escaping LocalDatabase.ResultHandler<Bool>
     ) {
         guard let valuesAtStart else {
             return readRows(GlobalVariables.selectSQL, else: done) { [self] in
                 self.valuesAtStart = GlobalVariables(rows: $0)
-                applyStoredGlobals(reset: reset, isPending: isPending, done)
+                applyStoredGlobals(mustWait: mustWait, done)
             }
         }
         readRows(StoredGlobals.selectSQL, else: done) { [self] rows in
@@ -90,13 +108,21 @@ package import StatementGate
             let wanted: StoredGlobals = stored.following(options)
             // The zone's rows may have arrived since.
             let retried: [String] = refusals["time_zone"] == nil ? [] : ["time_zone"]
-            let due: [String] = reset + postponed.filter { !isPending($0) }
-            let statements = wanted.applyingSQL(after: applied, reset: due, again: retried, atStart: valuesAtStart)
-            let hasChanged: Bool = wanted != applied || !due.isEmpty
-            postponed.subtract(due)
+            let reset: [String] = dueResets.sorted()
+            let statements = wanted.applyingSQL(after: applied, reset: reset, again: retried, atStart: valuesAtStart)
+            guard statements.isEmpty || !mustWait() else { return done(.success(false)) }
+            let hasChanged: Bool = wanted != applied || !reset.isEmpty
             refusals = refusals.filter { wanted[$0.key] != nil }
-            apply(statements[...], unless: isPending) { [self] result in
-                if case .success = result { applied = wanted } else { postponed.formUnion(due) }
+            dueResets = []
+            waiters = []
+            apply(statements[...]) { [self] result in
+                endOwnAssignments()
+                if case .success = result {
+                    applied = wanted
+                    optionsInEffect = options
+                } else {
+                    dueResets.formUnion(reset)
+                }
                 done(result.map { hasChanged || !retried.isEmpty && refusals["time_zone"] == nil })
             }
         }
@@ -104,46 +130,25 @@ package import StatementGate
 
     private func apply(
         _ statements: ArraySlice<(name: String, sql: String)>,
-        unless isPending: @escaping @LoopActor (String) -> Bool,
         _ done: @escaping LocalDatabase.ResultHandler<Void>
     ) {
         guard let (name, sql) = statements.first else { return done(.success(())) }
-        let next: @LoopActor () -> Void = { [self] in apply(statements.dropFirst(), unless: isPending, done) }
-        guard !isPending(name) else {
-            postponed.insert(name)
-            return next()
-        }
-        assign(sql) { [self] result in
+        connection.query(sql) { [self] result in
             if case .failure(let error) = result, error.lostConnection { return done(.failure(error)) }
             if case .failure(let error) = result { refusals[name] = error.messageText } else { refusals[name] = nil }
             guard refusals[name] == nil, stored[name] == nil,
                 let isOn = ["ON": true, "OFF": false][options.first { $0.name == name }?.value ?? ""]
             else {
-                return next()
+                return apply(statements.dropFirst(), done)
             }
             // The server ignores some switches that it cannot change now.
             connection.query("SELECT @@GLOBAL.\(Quoting.identifier(name))") { [self] result in
                 if (try? result.get())?.firstField == (isOn ? "0" : "1") {
                     refusals[name] = "the server has kept its value"
                 }
-                next()
+                apply(statements.dropFirst(), done)
             }
         }
-    }
-
-    private func assign(_ sql: String, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
-        isAssigning = true
-        connection.runInOrder([sql]) { [self] result in
-            isAssigning = false
-            done(result)
-        }
-    }
-
-    /// Calls `done` once no assignment that the node has already sent can follow one of a client. It may be called
-    /// during another operation.
-    package func awaitOwnAssignment(_ done: @escaping @LoopActor () -> Void) {
-        guard isAssigning else { return done() }
-        connection.query("DO 0") { _ in done() }
     }
 
     /// On the master: stores the values that a client has just assigned.
@@ -151,8 +156,9 @@ package import StatementGate
         guard !assignments.isEmpty else { return done(.success(())) }
         if assignments.contains(where: { $0.name == StoredGlobals.schedulerVariable }) { isSchedulerOn = nil }
         readRows(GlobalVariables.selectSQL, else: done) { [self] in
-            let notApplied: Set<String> = postponed.union(refusals.keys)
-            write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0), refused: notApplied), done)
+            let waiting: [String] = stored.all.filter { applied[$0.name] != $0 }.map(\.name)
+            let notInEffect: Set<String> = Set(waiting).union(refusals.keys)
+            write(stored.storingSQL(assignments, current: GlobalVariables(rows: $0), refused: notInEffect), done)
         }
     }
 
@@ -215,7 +221,9 @@ package import StatementGate
 
     package func setScheduler(isOn: Bool, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
         guard isOn != isSchedulerOn else { return done(.success(())) }
-        assign("SET GLOBAL event_scheduler=\(isOn ? "ON" : "OFF")") { [self] result in
+        waiters = []
+        connection.runInOrder(["SET GLOBAL event_scheduler=\(isOn ? "ON" : "OFF")"]) { [self] result in
+            endOwnAssignments()
             if case .success = result { isSchedulerOn = isOn }
             done(result)
         }

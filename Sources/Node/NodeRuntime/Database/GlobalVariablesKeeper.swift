@@ -29,6 +29,8 @@ import StatementGate
     private static let lockWaitTimeoutErrorNumber: UInt32 = 1205
     private static let optionQueue: DispatchQueue = DispatchQueue(label: "ddbnode.live-options")
     private static let settleMsMax: Int = 3000
+    /// A statement that was killed may still assign its values.
+    private static let killDelayMs: Int = 1000
     private static let checkIntervalMs: Int = 200
     /// While the log stands still, only an event that has completed can change anything.
     private static let idleCheckIntervalMs: Int = 1000
@@ -86,6 +88,7 @@ import StatementGate
         evaluatedOptions = nil
         recordedConfiguration = nil
         blockedAssignments = []
+        if isNewRun { announcedNames = [:] }
     }
 
     /// Whether a check is running, which may write to the log.
@@ -95,7 +98,7 @@ import StatementGate
 
     func applyAtStart(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         enqueue(else: { done(.closed) }) { [self] admin, finish in
-            apply(admin, reset: []) { result in
+            apply(admin) { result in
                 finish()
                 done(result.failure)
             }
@@ -115,20 +118,28 @@ import StatementGate
         }
     }
 
-    /// Leaves these variables alone until the connection announces others, because the value to store is read from the
-    /// server after the client's statement. The statement may be sent when `done` is called.
+    /// Applies no settings until `record` or `abandon` is called for the connection, because the values to store are
+    /// read from the server after the client's statement. The statement may be sent when `done` is called.
     func announce(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void) {
-        announcedNames[connectionID] = names.isEmpty ? nil : names
-        guard let admin, !names.isEmpty else { return done() }
-        admin.awaitOwnAssignment(done)
+        announcedNames[connectionID] = names
+        guard let admin else { return done() }
+        admin.awaitOwnAssignments(done)
+    }
+
+    /// Undoes what the connection's statement may have assigned, unless `record` was called for it.
+    func abandon(on connectionID: UInt) {
+        guard let names = announcedNames.removeValue(forKey: connectionID) else { return }
+        context.loop.after(milliseconds: Self.killDelayMs) { [self] in admin?.reset(names) }
     }
 
     /// Replicates what a client's statement has changed on this master.
     func record(
         _ assignments: [GlobalAssignment],
+        on connectionID: UInt,
         by author: String,
         _ done: @escaping @LoopActor (ReplyError?) -> Void
     ) {
+        announcedNames[connectionID] = nil
         guard isMaster else { return done(assignments.isEmpty ? nil : Self.notStored("this node is not the master")) }
         var pending: (@LoopActor (ReplyError?) -> Void)? = done
         let timer = context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) {
@@ -165,8 +176,8 @@ import StatementGate
         let finish: LocalDatabase.ResultHandler<Void> = { [self] result in
             let isBlocked = result.failure?.number == Self.lockWaitTimeoutErrorNumber
             blockedAssignments = isBlocked ? assignments : []
-            let reset = assignments.filter { $0.isDefault && GlobalAssignment.isClusterWide($0.name) }.map(\.name)
-            check(admin, reset: reset, isForClient: isForClient) { done(isBlocked ? nil : result.failure) }
+            if !isBlocked { admin.reset(assignments.filter(\.isDefault).map(\.name)) }
+            check(admin, isForClient: isForClient) { done(isBlocked ? nil : result.failure) }
         }
         let duty: Duty = delegate.settingsDuty
         guard duty == .master || duty == .pausedMaster && isForClient, let wanted = delegate.configuration.recordable,
@@ -181,10 +192,9 @@ import StatementGate
         }
     }
 
-    /// Whether the variable may have a client's value that is not stored yet.
-    private func isPending(_ name: String) -> Bool {
-        announcedNames.values.joined().contains(name) || queuedNames.contains(name)
-            || blockedAssignments.contains { $0.name == name && isLatest($0) }
+    /// The variables that may have a client's value that is not stored yet.
+    private var pendingNames: [String] {
+        Array(announcedNames.values.joined()) + queuedNames + blockedAssignments.filter(isLatest).map(\.name)
     }
 
     /// A later change of its option replaces a blocked assignment.
@@ -255,12 +265,7 @@ import StatementGate
         enqueue(else: {}) { [self] admin, finish in storeAndCheck([], admin) { _ in finish() } }
     }
 
-    private func check(
-        _ admin: GlobalsAdmin,
-        reset: [String],
-        isForClient: Bool,
-        _ done: @escaping @LoopActor () -> Void
-    ) {
+    private func check(_ admin: GlobalsAdmin, isForClient: Bool, _ done: @escaping @LoopActor () -> Void) {
         let finish: LocalDatabase.ResultHandler<Void> = { [self] result in
             // A database that is down is reported elsewhere, and a lock that a client holds is no fault.
             lastError = result.failure.flatMap {
@@ -268,7 +273,7 @@ import StatementGate
             }
             done()
         }
-        apply(admin, reset: reset) { [self] result in
+        apply(admin) { [self] result in
             guard case .success = result else { return finish(result) }
             // An external server's scheduler is its operator's business, unless a client has set it.
             guard
@@ -292,11 +297,11 @@ import StatementGate
 
     /// A master leaves the switch to a later check while it may have a client's value.
     private func setScheduler(isOn: Bool, _ admin: GlobalsAdmin, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
-        if isMaster, isPending(StoredGlobals.schedulerVariable) { return done(.success(())) }
+        if isMaster, pendingNames.contains(StoredGlobals.schedulerVariable) { return done(.success(())) }
         admin.setScheduler(isOn: isOn, done)
     }
 
-    private func apply(_ admin: GlobalsAdmin, reset: [String], _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+    private func apply(_ admin: GlobalsAdmin, _ done: @escaping LocalDatabase.ResultHandler<Void>) {
         let options: LiveOptions = delegate.configuration.liveOptions
         guard options == evaluatedOptions else {
             return context.loop.run(on: Self.optionQueue, options.evaluate) { [self] values in
@@ -304,10 +309,11 @@ import StatementGate
                 // If mariadbd cannot say what the new options mean, they wait for a restart.
                 admin.options = values ?? admin.options
                 evaluatedOptions = options
-                apply(admin, reset: reset, done)
+                apply(admin, done)
             }
         }
-        admin.applyStoredGlobals(reset: reset, isPending: isPending) { [self] result in
+        let mustWait: @LoopActor () -> Bool = { [self] in !pendingNames.isEmpty }
+        admin.applyStoredGlobals(mustWait: mustWait) { [self] result in
             guard case .success(let hasChanged) = result else { return done(result.map { _ in }) }
             let finish: @LoopActor () -> Void = { [self] in
                 delegate.configuration.databaseChanged(

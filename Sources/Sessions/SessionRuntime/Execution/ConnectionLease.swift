@@ -38,7 +38,7 @@ final class ConnectionLease {
     var pendingDDL: PendingDDL.Entry? { didSet { pendingDDL?.isInFlight = true } }
     /// Whether the statement may be DDL, which must not be killed at any moment.
     private(set) var mayDefine: Bool = false
-    /// The global variables that the node leaves alone until the lease ends.
+    /// The global variables that the statement may assign, as far as the node has been told.
     private(set) var announcedGlobals: [String] = []
     /// Set while DDL waits for its locks outside the server's queue.
     var isWaitingAside: Bool = false
@@ -133,7 +133,10 @@ final class ConnectionLease {
     }
 
     func end() {
-        if !announcedGlobals.isEmpty { announceGlobals([]) {} }
+        if isActive, !announcedGlobals.isEmpty {
+            let id: UInt = connection.connectionID
+            environment.callDelegate({ $1($0.abandonGlobals(on: id)) }, done: { (_: Void) in })
+        }
         if isActive, mayDefine { environment.sharedState.definitionsClock.changeEnded() }
         isActive = false
         replyStream = nil

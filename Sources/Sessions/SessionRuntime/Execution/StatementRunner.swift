@@ -54,7 +54,9 @@ struct StatementRunner {
         }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         let globals: [String] = statement.classification.globalAssignments.map(\.name)
-        if globals != lease.announcedGlobals { return lease.announceGlobals(globals) { run(statement, lease) } }
+        if globals != lease.announcedGlobals, statement.statement.form.executesStatement {
+            return lease.announceGlobals(globals) { run(statement, lease) }
+        }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         let recorder: DDLRecorder = DDLRecorder(environment: environment)
         if scope.ddlPermit.isRequired {
@@ -624,9 +626,7 @@ struct StatementRunner {
         let hasAssigned = statement.statement.form.executesStatement && (try? end.get()) != nil
         let assignments = hasAssigned ? kind.globalAssignments : []
         environment.callDelegate { [author = scope.identity.auditName, id = lease.connection.connectionID] in
-            // The node may now have to write the variable, to give DEFAULT its configured value.
-            $0.announceGlobals([], on: id) {}
-            $0.serverStateChanged(assignments, by: author, $1)
+            $0.serverStateChanged(assignments, on: id, by: author, $1)
         } done: { (error: ReplyError?) in
             guard lease.isActive else { return }
             if let error { return failAfterExecution(statement, error, stream, lease) }

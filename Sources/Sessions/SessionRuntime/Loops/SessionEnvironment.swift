@@ -25,12 +25,14 @@ package import StatementGate
 @LoopActor package protocol SessionDelegate: AnyObject, Sendable {
     /// The reason why clients' statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
-    /// Keeps the node from writing the global variables that the connection's statement may assign. An empty list ends
-    /// that.
+    /// Keeps the node from overwriting the global variables that the connection's next statement may assign.
     func announceGlobals(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void)
+    /// Ends an announcement that `serverStateChanged` has not ended, and undoes the statement's assignments.
+    func abandonGlobals(on connectionID: UInt)
     /// Replicates the global variables and the events that a client has changed, and reloads the defaults of sessions.
     func serverStateChanged(
         _ assignments: [GlobalAssignment],
+        on connectionID: UInt,
         by author: String,
         _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
     )

@@ -134,8 +134,10 @@ import TextProtocol
     func retainedEvents(after position: Position) -> RetainedEvents? { nil }
     func listProcesses(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) { done([]) }
     func announceGlobals(_ names: [String], on connectionID: UInt, _ done: @escaping @LoopActor () -> Void) { done() }
+    func abandonGlobals(on connectionID: UInt) {}
     func serverStateChanged(
         _ assignments: [GlobalAssignment],
+        on connectionID: UInt,
         by author: String,
         _ done: @escaping @LoopActor @Sendable (ReplyError?) -> Void
     ) {
