@@ -194,7 +194,9 @@ extension ClusterTier {
                 try Driver(cluster.master).run("SET GLOBAL time_zone = DEFAULT")
                 try holder.run("ROLLBACK")
                 _ = try client.receive()
-                try #require(try client.run(".settings") == ["group_concat_max_len|2000", "log_slow_query_time|7.000000"])
+                try #require(
+                    try client.run(".settings") == ["group_concat_max_len|2000", "log_slow_query_time|7.000000"]
+                )
                 try waitFor(maxLength: 2000, on: cluster.nodes)
             }
         }
