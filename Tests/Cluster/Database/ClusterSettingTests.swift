@@ -245,6 +245,37 @@ extension ClusterTier {
             }
         }
 
+        /// The server checks the privilege after the first assignment's value, so any account can cause an undo.
+        @Test func `an undo keeps coupled variables, and those of an external server's operator`() throws {
+            let cluster = try Cluster()
+            defer { cluster.remove() }
+            let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=1"])
+            let node = try cluster.add("master", server.settings)
+            try node.launch()
+            try node.waitUntilServing()
+            let holder = try node.connect()
+            for sql in [
+                "SET GLOBAL character_set_server = latin1, GLOBAL collation_server = latin1_bin",
+                "SET GLOBAL group_concat_max_len = 1000", "CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)",
+                "INSERT INTO d.t VALUES (1)", "BEGIN", "SELECT i FROM d.t FOR UPDATE",
+            ] { try holder.ok(sql) }
+            try server.root("SET GLOBAL max_error_count = 99, GLOBAL group_concat_max_len = 2000")
+            var client: Driver? = try Driver(node)
+            try client?.send(
+                """
+                SET @i = (SELECT i FROM d.t FOR UPDATE), GLOBAL character_set_server = ascii, GLOBAL max_error_count = \
+                1, GLOBAL group_concat_max_len = 3000
+                """
+            )
+            try waitUntil("the statement waits") {
+                try server.root("SHOW STATUS LIKE 'Innodb_row_lock_current_waits'").hasSuffix("\t1")
+            }
+            client = nil
+            try waitUntil("the undo is complete") { try server.root("SELECT @@GLOBAL.group_concat_max_len") == "1000" }
+            #expect(try server.root("SELECT @@GLOBAL.collation_server, @@GLOBAL.max_error_count") == "latin1_bin\t99")
+            #expect(node.logs("a SET GLOBAL was abandoned"))
+        }
+
         private func waitFor(maxLength: Int, on nodes: [NodeProcess]) throws {
             try waitUntil("group_concat_max_len is \(maxLength)") {
                 try nodes.allSatisfy { try $0.root("SELECT @@GLOBAL.group_concat_max_len") == "\(maxLength)" }

@@ -39,7 +39,9 @@ package struct StoredGlobals: Equatable {
 
     private mutating func index() { byOption = Dictionary(grouping: all) { DatabaseOption.plainName(of: $0.name) } }
 
-    subscript(name: String) -> Setting? { byOption[DatabaseOption.plainName(of: name)]?.first { $0.name == name } }
+    package subscript(name: String) -> Setting? {
+        byOption[DatabaseOption.plainName(of: name)]?.first { $0.name == name }
+    }
 
     /// Returns these settings after those of the server's options, which they override.
     func following(_ options: [Setting]) -> StoredGlobals {
@@ -119,9 +121,9 @@ package struct StoredGlobals: Equatable {
         let removed = (applied.all.map(\.name) + reset).filter { self[$0] == nil }.flatMap(
             DatabaseOption.names(affectedBy:)
         )
+        // Restoring one variable can change others, such as a character set's collation.
         let changed =
-            removed.isEmpty
-            ? all.filter { applied[$0.name] != $0 || reset.contains($0.name) || again.contains($0.name) } : all
+            removed.isEmpty && reset.isEmpty ? all.filter { applied[$0.name] != $0 || again.contains($0.name) } : all
         let values = removed.map { ($0, atStart[$0]?.value) } + changed.map { ($0.name, $0.value) }
         return values.compactMap { name, stored in
             // Another version of MariaDB may lack the variable, or some of its flags.

@@ -129,7 +129,16 @@ import StatementGate
     /// Undoes what the connection's statement may have assigned, unless `record` was called for it.
     func abandon(on connectionID: UInt) {
         guard let names = announcedNames.removeValue(forKey: connectionID) else { return }
-        context.loop.after(milliseconds: Self.killDelayMs) { [self] in admin?.reset(names) }
+        context.loop.after(milliseconds: Self.killDelayMs) { [self] in
+            // The other variables of an external server may have values from its operator.
+            let undone: [String] = names.filter { context.database.isPrivate || admin?.stored[$0] != nil }
+            guard let admin, !undone.isEmpty else { return }
+            context.log.notice(
+                "a SET GLOBAL was abandoned, so its variables get the cluster's values again",
+                ["variables": undone.joined(separator: ",")]
+            )
+            admin.reset(undone)
+        }
     }
 
     /// Replicates what a client's statement has changed on this master.
