@@ -17,31 +17,17 @@ from ScriptHarness.rig import ADMIN_PASSWORD, GATEWAY, Rig
 ROUND_SECONDS, SESSIONS_PER_SECOND = 30, 3
 # The last quarter may exceed the third by a twentieth, and by this much.
 SLACK = {"node KiB": 1024, "node descriptors": 4, "node threads": 2, "database KiB": 8192, "database descriptors": 8, "files": 4}
-# Dispatch wakes its idle workers in turn, so a pool keeps the size of its largest recent burst. They have a limit instead of a trend.
-IDLE_WORKERS_MAX = 48
-
-
-def count_threads(machine: Machine, pid: str) -> tuple[int, int]:
-    """Returns the number of Dispatch's idle workers, and of all other threads. An idle worker waits on a static semaphore, with a timeout."""
-    stat, *calls = machine.shell(f"cd /proc/{pid}; cat stat; cat task/*/syscall 2>/dev/null; true").splitlines()
-    data_start, _, heap_start = map(int, stat.split()[44:47])
-    arguments = [[int(word, 16) for word in call.split()[1:]] for call in calls]
-    idle = sum(len(words) > 4 and data_start <= words[0] < heap_start and words[3] != 0 for words in arguments)
-    require(bool(calls), f"the threads of {machine.name} cannot be read")
-    return idle, len(calls) - idle
 
 
 def usage(machine: Machine, directory: str | None) -> dict[str, int]:
     pids = {"node": "$(systemctl show --value -p MainPID ddbnode)"} | ({"database": f"$(cat {directory}/mariadb/mariadb.pid)"} if directory else {})
-    idle_workers, threads = count_threads(machine, pids["node"])
-    require(idle_workers <= IDLE_WORKERS_MAX, f"{machine.name} has {idle_workers} idle workers")
-    commands = {}
+    commands = {"node threads": f"ls /proc/{pids['node']}/task | wc -l"}
     if directory:
         # The activity history grows for a week, so require_expired_history checks it instead.
         commands["files"] = f"find {directory} -path {directory}/activity -prune -o -type f -print | wc -l"
     for name, pid in pids.items():
         commands |= {f"{name} KiB": f"grep RssAnon /proc/{pid}/status | tr -dc '0-9\\n'", f"{name} descriptors": f"ls /proc/{pid}/fd | wc -l"}
-    return {"node threads": threads} | dict(zip(commands, map(int, machine.shell("; ".join(commands.values())).split()), strict=True))
+    return dict(zip(commands, map(int, machine.shell("; ".join(commands.values())).split()), strict=True))
 
 
 def require_expired_history(machine: Machine, directory: str) -> None:
