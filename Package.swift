@@ -331,7 +331,7 @@ let product: [Target] = [
         "Sources/MariaDB/BlockingClient",
         [
             "AdminAPI", "BinlogFormat", "ByteCoding", "CMariaDB", "ClusterModel", "LocalDatabase", "SchemaCatalog",
-            "StatementGate", "TableChecksums",
+            "StatementGate", "SystemIO", "TableChecksums",
         ]
     ),
     module(

@@ -1,21 +1,28 @@
 import Dispatch
 import Synchronization
+import SystemIO
 
 /// Blocking work that runs on a thread of its own, from its creation on.
+///
+/// The thread ends with the work. Dispatch would keep the threads of a burst, because it wakes its idle ones in turn.
 package final class Pending<Value: Sendable>: Sendable {
-    private let queue: DispatchQueue = DispatchQueue(label: "ddbnode.pending")
+    private let running: DispatchGroup = DispatchGroup()
     private let result: Mutex<Result<Value, OperationFailure>> = Mutex(.failure(OperationFailure("nothing has run")))
 
     package init(_ work: @escaping @Sendable () throws(OperationFailure) -> Value) {
-        queue.async { [self] in
+        let run: @Sendable () -> Void = { [self] in
             let outcome: Result<Value, OperationFailure> = Result(catching: work)
             result.withLock { $0 = outcome }
+            running.leave()
         }
+        running.enter()
+        // At the limit of threads, Dispatch waits for one. The caller must not, because the work may depend on it.
+        if SystemThread.spawn(run) != nil { DispatchQueue(label: "ddbnode.pending").async(execute: run) }
     }
 
     /// Waits for the work.
     package func value() throws(OperationFailure) -> Value {
-        queue.sync {}
+        running.wait()
         return try result.withLock(\.self).get()
     }
 }
