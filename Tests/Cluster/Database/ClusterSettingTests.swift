@@ -273,7 +273,8 @@ extension ClusterTier {
             client = nil
             try waitUntil("the undo is complete") { try server.root("SELECT @@GLOBAL.group_concat_max_len") == "1000" }
             #expect(try server.root("SELECT @@GLOBAL.collation_server, @@GLOBAL.max_error_count") == "latin1_bin\t99")
-            #expect(node.logs("a SET GLOBAL was abandoned"))
+            #expect(node.logs("a SET GLOBAL was abandoned, so its variables get the cluster's values again"))
+            #expect(node.logs("may have changed this node alone"))
         }
 
         private func waitFor(maxLength: Int, on nodes: [NodeProcess]) throws {

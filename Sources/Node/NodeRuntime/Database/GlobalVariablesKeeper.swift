@@ -132,6 +132,12 @@ import StatementGate
         context.loop.after(milliseconds: Self.killDelayMs) { [self] in
             // The other variables of an external server may have values from its operator.
             let undone: [String] = names.filter { context.database.isPrivate || admin?.stored[$0] != nil }
+            if undone != names {
+                context.log.warning(
+                    "a SET GLOBAL was abandoned, and may have changed this node alone; check these variables",
+                    ["variables": names.filter { !undone.contains($0) }.joined(separator: ",")]
+                )
+            }
             guard let admin, !undone.isEmpty else { return }
             context.log.notice(
                 "a SET GLOBAL was abandoned, so its variables get the cluster's values again",
