@@ -36,7 +36,7 @@ package final class SharedGracePeriod: Sendable {
         period.withLock { $0?.acceptsClaim(from: term) == true }
     }
 
-    /// - Parameter change: 1 if a request of a replay has begun, -1 if one has ended, and 0 for a new gateway.
+    /// - Parameter change: 1 if a request of a replay has begun, -1 if one has ended, and 0 for other progress.
     package func replaysAdvanced(by change: Int) {
         runningReplayCount.wrappingAdd(change, ordering: .relaxed)
         if isOpen { period.withLock { $0?.replaysAdvanced(nowMs: EventLoop.nowMs()) } }

@@ -55,7 +55,7 @@ package struct GracePeriod: Sendable {
         return isOpen && term.serverID == formerWriter && !isEarlierRun
     }
 
-    /// A request of a replay has begun or ended, or a gateway has been admitted.
+    /// A request of a replay has begun or ended, its table has been checked, or a gateway has been admitted.
     package mutating func replaysAdvanced(nowMs: Int) {
         quietAtMs = max(quietAtMs, nowMs + Self.pauseMs)
         stalledAtMs = nowMs + Self.stallMs

@@ -97,6 +97,7 @@ package final class SessionEnvironment {
     private(set) var globalsGeneration: UInt64 = 0
     /// A connection of the node's administrator account, for queries alongside clients' statements.
     let administratorConnection: ControlConnection
+    let replayReadings: SharedReadings
     let orphanedCommits: OrphanedCommits
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
@@ -147,6 +148,7 @@ package final class SessionEnvironment {
             rights: common.privilegeGeneration
         )
         administratorConnection = ControlConnection(loop)
+        replayReadings = SharedReadings(loop, administratorConnection) { common.gracePeriod.replaysAdvanced(by: 0) }
         orphanedCommits = OrphanedCommits(common.poolBudget)
         authenticator = Authenticator(
             nodeView,

@@ -122,9 +122,9 @@ struct InsertIDCheck {
         let statements: [String] = (description.statements + [incrementSQL]).map {
             "SET STATEMENT max_statement_time=2 FOR " + $0
         }
-        environment.administratorConnection.queryInOrder(statements) { result in
+        environment.replayReadings.read(statements) { rows in
             guard lease.isActive else { return }
-            let results: [[[String?]]] = (try? result.get()) ?? []
+            let results: [[[String?]]] = rows ?? []
             let tables: [TableDescription] = description.tables(in: results)
             let increment: UInt64? = results.last?.firstColumn.first.flatMap { UInt64($0) }
             guard tables.count == 1, let described = tables.first, let increment else { return done(nil) }
