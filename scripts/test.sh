@@ -152,14 +152,17 @@ smoke_filters() { sed -nE 's/^(\w+) \| (.*) \| .*/^ClusterTests.ClusterTier\/\1\
 # usage: suite_filters PATTERN SKIPPED   Prints a filter for each cluster suite that matches, and has a test that is not skipped.
 suite_filters() { grep -E "^ClusterTests.$1" "$scratch/tests" | grep -vE "${2:-^$}" | cut -d/ -f1,2 | sort -u | sed 's/.*/^&\//'; }
 
+# usage: share_of NAME-NUMBER   Keeps the filters of that worker. Number 0 runs alone, and takes the suite that needs all cores.
+share_of() { if [[ $1 == *-0 ]]; then grep -F /ManyReplaysTests/; else grep -vF /ManyReplaysTests/; fi; }
+
 # usage: worker NAME-NUMBER FILTERS SKIPPED [RUNNER...]   Runs a test program for each line of FILTERS that no other worker of NAME has taken.
 worker() {
     say "== $1"
-    local name=$1 filters=$2 number=0 filter status=0 suite result start
+    local name=$1 filters=$2 filter status=0 suite result start
     shift 2
     share_databases "${name%-*}"
     while read -r filter <&3; do
-        mkdir "$scratch/taken-${name%-*}-$((++number))" 2>/dev/null || continue
+        mkdir "$scratch/taken-${name%-*}-$(md5sum <<<"$filter")" 2>/dev/null || continue
         grep -qE -- "${filter:-^$}" "$scratch/tests" || fail "no test of tier ${name%-*} matches $filter"
         suite=${filter#*/} result=0 start=$SECONDS
         suite=${name%-*}:${suite%/}
@@ -257,10 +260,10 @@ part() {
     smoke=$(smoke_filters | paste -sd'|')
     case $1 in
         smoke-?) worker "$1" "$(smoke_filters)" '' env -u DDBNODE ;;
-        cluster-?) worker "$1" "$(suite_filters ClusterTier/ "$smoke")" "$smoke" env -u DDBNODE ;;
+        cluster-?) worker "$1" "$(suite_filters ClusterTier/ "$smoke" | share_of "$1")" "$smoke" env -u DDBNODE ;;
         long-?) worker "$1" "$(suite_filters "LongTier/($long_suites)/" '')" '' env -u DDBNODE ;;
-        release-?) worker "$1" "$(suite_filters '' '')" '' env DDBNODE="$binary" ;;
-        11.8-cluster-?) worker "$1" "$(suite_filters '' '')" '' scripts/test/debian13.sh env -u DDBNODE ;;
+        release-?) worker "$1" "$(suite_filters '' '' | share_of "$1")" '' env DDBNODE="$binary" ;;
+        11.8-cluster-?) worker "$1" "$(suite_filters '' '' | share_of "$1")" '' scripts/test/debian13.sh env -u DDBNODE ;;
         11.8-smoke-?) worker "$1" "$(smoke_filters)" '' scripts/test/debian13.sh env -u DDBNODE ;;
         11.8-component) targets "$1" "^($(test_targets Component | paste -sd'|'))\\." '' scripts/test/debian13.sh ;;
         unit | component) targets "$1" "^($(test_targets "${1^}" | paste -sd'|'))\\." "$slow" ;;
@@ -401,6 +404,9 @@ if [ -n "$long_suites" ]; then compiled+=(long-{1,2,3}); fi
 if wants 11.8; then compiled+=(11.8-component 11.8-cluster-{1,2,3}); fi
 if wants 11.8:smoke; then compiled+=(11.8-smoke-{1,2,3}); fi
 if wants release; then compiled+=(release-{1,2,3}); fi
+for name in "${compiled[@]}"; do
+    if [[ $name =~ (cluster|release)-1$ ]]; then alone=("${name%1}0" "${alone[@]}"); fi
+done
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
 packages+=(python3 tmux systemd procps curl tzdata)
 if wants lint; then packages+=(shellcheck python3-venv); fi

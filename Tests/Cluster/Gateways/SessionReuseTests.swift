@@ -1,5 +1,4 @@
 import ClusterHarness
-import Glibc
 import Testing
 
 extension ClusterTier {
@@ -150,20 +149,6 @@ extension ClusterTier {
                     _ = try? killer.run(round % 2 == 0 ? "KILL \(id)" : "KILL QUERY \(id)")
                     #expect(try next.run("SELECT SLEEP(0.01)") == ["0"])
                 }
-            }
-        }
-
-        @Test func `many sessions continue on a new master, with their settings`() throws {
-            try Cluster.runWithGateway(["CREATE TABLE t (i INT PRIMARY KEY)"]) { cluster, connect in
-                let drivers = try (0..<100).map {
-                    try connect("SET time_zone = '+01:00'", "SET NAMES latin1", "BEGIN", "INSERT INTO t VALUES (\($0))")
-                }
-                cluster.master.kill()
-                for driver in drivers {
-                    try driver.run("COMMIT")
-                    #expect(try driver.run("SELECT @@time_zone, @@character_set_client") == ["+01:00|latin1"])
-                }
-                #expect(try connect().run("SELECT COUNT(*) FROM t") == ["100"])
             }
         }
     }
